@@ -65,7 +65,7 @@ var rules = []rule{
 
 	// The parts of the server for Kafka's clients, from the bottom up.
 	{"node/kafka/internal/...", "node/kafka " + kafkaHandlers, "only package kafka brings the handlers together"},
-	{"node/kafka/internal/budget node/kafka/internal/clock node/kafka/internal/errcode node/kafka/internal/layout node/kafka/internal/meters", "node/...", "what all parts of Kafka's server share knows none of them"},
+	{"node/kafka/internal/budget node/kafka/internal/clock node/kafka/internal/errcode node/kafka/internal/layout node/kafka/internal/meters node/kafka/internal/pattern", "node/...", "what all parts of Kafka's server share knows none of them"},
 	{"node/kafka/internal/records", "node/... !node/kafka/internal/budget !node/kafka/internal/errcode", "the format of records knows no cluster and no client"},
 	{"node/kafka/internal/cluster", "node/kafka/internal/wire", "the view of the cluster knows no connection"},
 	{"node/kafka/internal/wire", "node/kafka/internal/cluster node/kafka/internal/records ringactor/...", "a connection knows no topic and no log"},
@@ -88,7 +88,7 @@ var rules = []rule{
 const (
 	subsystemsMeet = "subsystems meet through the messages under actors/, node wires them"
 	exceptShared   = " !ringactor/internal/storage/... !ringactor/internal/keymap"
-	kafkaHandlers  = "node/kafka/internal/admin node/kafka/internal/discovery node/kafka/internal/fetch node/kafka/internal/groups node/kafka/internal/produce"
+	kafkaHandlers  = "node/kafka/internal/admin node/kafka/internal/discovery node/kafka/internal/fetch node/kafka/internal/groups node/kafka/internal/produce node/kafka/internal/transactions"
 	protoactorCore = "!github.com/asynkron/protoactor-go/actor !github.com/asynkron/protoactor-go/ctxext !github.com/asynkron/protoactor-go/eventstream !github.com/asynkron/protoactor-go/extensions"
 
 	// folders are those that the root may have.

@@ -27,7 +27,7 @@ type fieldTree struct {
 }
 
 // namingFields tell the elements of an array apart. The first that an element has counts.
-var namingFields = []string{"Topic", "Partition", "Group", "MemberID", "ResourceName", "Name", "Key", "ApiKey"}
+var namingFields = []string{"Topic", "Partition", "Group", "MemberID", "ResourceName", "Name", "Key", "ApiKey", "TransactionalID"}
 
 var (
 	runPrefix = regexp.MustCompile(`^run\d{6}-`)
@@ -121,6 +121,9 @@ type fetchedRecord struct {
 
 func (r fieldReader) recordsOf(p kmsg.FetchResponseTopicPartition) (records []fetchedRecord) {
 	var from kgo.ProcessFetchPartitionOpts
+	if r.fetch.IsolationLevel == 1 {
+		from.IsolationLevel = kgo.ReadCommitted()
+	}
 	for _, t := range r.fetch.Topics {
 		for _, asked := range t.Partitions {
 			if t.Topic == r.inTopic && asked.Partition == p.Partition {

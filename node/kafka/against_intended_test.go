@@ -15,7 +15,7 @@ var intended = []intention{
 	// What we don't have.
 	{
 		field: "ApiVersions.ApiKeys[*]|ApiVersions.*Features[*]", we: "absent",
-		reason: "We serve a closed list of requests, and have none of the features that Kafka's brokers agree on.",
+		reason: "We serve a closed list of requests, and of the features that Kafka's brokers agree on we have only that for transactions.",
 	},
 	{
 		field:  "ApiVersions.ApiKeys[*].M*Version|ApiVersions.FinalizedFeaturesEpoch",
@@ -26,20 +26,16 @@ var intended = []intention{
 		reason: "Our epochs have 64 bits. With -1, clients leave out their checks for truncation.",
 	},
 	{
-		field: "Metadata.Topics[__consumer_offsets]", we: "absent",
-		reason: "Groups keep their offsets in durable actors.",
+		field: "Metadata.Topics[__consumer_offsets]|Metadata.Topics[__transaction_state]", we: "absent",
+		reason: "Groups and the ledger of transactions are durable actors.",
 	},
 	{
 		field: "*.ErrorMessage", kafka: "null", we: "text",
 		reason: "We explain more of our refusals.",
 	},
 	{
-		step: "sign-in: the password|metadata: coordinators", field: "*.ErrorMessage", we: "null",
+		step: "sign-in: the password|metadata: coordinators|transactional-ids: coordinators", field: "*.ErrorMessage", we: "null",
 		reason: "Kafka sends a placeholder with its success, which no client reads.",
-	},
-	{
-		step: "idempotence: transactions", we: "TRANSACTIONAL_ID_AUTHORIZATION_FAILED",
-		reason: "There are no transactions, and clients give up at once after this code.",
 	},
 	{
 		field: "Fetch.SessionID", we: "0",
@@ -53,7 +49,7 @@ var intended = []intention{
 	},
 	{
 		field: "Fetch.*.Records[*].ProducerID", we: "-1",
-		reason: "A fetch that begins within a batch gets the rest of it as events, which don't name their producer. Consumers need that only for transactions.",
+		reason: "A fetch that begins within a batch gets the rest of it as events, which don't name their producer. Consumers need that only to drop aborted records, which we leave out.",
 	},
 	{
 		step: "large-batches: beyond our limits*", kafka: "0", we: "MESSAGE_TOO_LARGE",
@@ -76,7 +72,7 @@ var intended = []intention{
 		reason: "The log removes only whole batches.",
 	},
 	{
-		step: "idempotence: * again|drawn-records-*", field: "Produce.*.LogAppendTime", we: "-1",
+		step: "idempotence: * again|announced: * again|drawn-records-*", field: "Produce.*.LogAppendTime", we: "-1",
 		reason: "Kafka answers a repeated batch with the producer's own time. We give the same answer as the first time.",
 	},
 	{
@@ -156,6 +152,56 @@ var intended = []intention{
 		reason: "A pattern is matched against all topics, so its cost has a limit.",
 	},
 
+	// Transactions.
+	{
+		step: "isolation: woken|isolation: ended by *", field: "*.HighWatermark|*.LastStableOffset|ListOffsets.*.Offset", kafka: "3", we: "2",
+		reason: "The end of a transaction takes no offset, because logs have no markers.",
+	},
+	{
+		step: "isolation: ended by an abort, committed", field: "*.AbortedTransactions[0]", we: "absent",
+		reason: "We leave out aborted records, so the client needn't.",
+	},
+	{
+		step: "isolation: open, committed|isolation: open, a short wait", field: "*.HighWatermark", kafka: "2", we: "0",
+		reason: "For a reader of committed records, the log ends before the first open one.",
+	},
+	{
+		step: "isolation: open, uncommitted", field: "*.LastStableOffset", kafka: "0", we: "2",
+		reason: "A reader of all records has no use for it, and must not depend on the ledger.",
+	},
+	{
+		step: "announced: a partition that wasn't added", field: "*.ErrorCode", we: "0",
+		reason: "A transaction has whole topics, because no partition needs a marker.",
+	},
+	{
+		step: "transaction-tools: descriptions", field: "*.TransactionStates[open].Topics[orders].Partitions", we: "[0 1]",
+		reason: "A transaction has whole topics, so we name all their partitions.",
+	},
+	{
+		step: "sent-by-members-*: a commit after refusals", kafka: "0", we: "TRANSACTION_ABORTABLE|INVALID_TXN_STATE",
+		reason: "The ledger may have the refused offsets, and the records would be committed without theirs. Clients abort anyway.",
+	},
+	{
+		step: "timeouts-*: a slow producer wants a new epoch", field: "*.ProducerEpoch", kafka: "1", we: "2",
+		reason: "Kafka hands out the epoch with which it has aborted the transaction. Any higher one will do.",
+	},
+	{
+		step: "transactional-ids: a long id", kafka: "0", we: "INVALID_REQUEST",
+		reason: "An id has at most 512 bytes.",
+	},
+	{
+		step: "transaction-tools: by duration|transaction-tools: descriptions", field: "ListTransactions.TransactionStates[idle]|*.TransactionStates[done].StartTimestamp", we: "absent|-1",
+		reason: "Only an open transaction has a beginning, and so a duration.",
+	},
+	{
+		step: "transaction-tools: * producers", field: "*.LastSequence|*.LastTimestamp|*.Topics[other].Partitions[0].ActiveProducers[0]", we: "-1|now|absent",
+		reason: "Logs know their writers only by hashes, so we describe only what the ledger knows of open transactions.",
+	},
+	{
+		step: "transaction-tools: a marker that commits", kafka: "0", we: "INVALID_REQUEST",
+		reason: "Only Kafka's own coordinators send such a marker.",
+	},
+
 	// Topics and their settings.
 	{
 		field: "*.Configs[message.timestamp.after.max.ms]*.Value", kafka: `"3600000"`, we: `"9223372036854775807"`,
@@ -214,7 +260,7 @@ var intended = []intention{
 		reason: "The whole batch fails either way, and our message says why.",
 	},
 	{
-		step: "cluster: *", field: "DescribeLogDirs.Dirs[0].Dir|*.Size|*.Topics[__consumer_offsets]",
+		step: "cluster: *", field: "DescribeLogDirs.Dirs[0].Dir|*.Size|*.Topics[__*]",
 		reason: "Each server has its own folder, with its own sorts of files.",
 	},
 }

@@ -170,7 +170,6 @@ func idempotenceScript(s *side) {
 		s.produce("an unknown producer", orders, 0, stranger)
 		s.produce("the unknown producer again", orders, 0, stranger)
 	}
-	s.ask("transactions", &kmsg.InitProducerIDRequest{TransactionalID: new("t"), TransactionTimeoutMillis: 1000, ProducerID: -1, ProducerEpoch: -1})
 }
 
 func fetchScript(s *side) {

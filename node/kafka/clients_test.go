@@ -442,7 +442,6 @@ func administration(c *cluster) {
 	wantCode(c.t, "compaction without keys", w.createTopic("r-compact", 3, "cleanup.policy=compact", "log.records=false"), kerr.InvalidConfig)
 	wantCode(c.t, "four replicas", w.createTopic("r-four", 4), kerr.InvalidReplicationFactor)
 	wantCode(c.t, "a bad name", w.createTopic("r bad", 3), kerr.InvalidTopicException)
-	wantCode(c.t, "a transaction", w.ask(&kmsg.InitProducerIDRequest{TransactionalID: new("t")}).(*kmsg.InitProducerIDResponse).ErrorCode, kerr.TransactionalIDAuthorizationFailed)
 }
 
 func hiddenTopics(c *cluster) {

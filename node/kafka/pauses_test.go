@@ -95,3 +95,22 @@ func TestWhatAPauseCostsAClient(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyAnIdempotentProducerGetsItsIDAfterAPause(t *testing.T) {
+	tokens := testTokens(t)
+	synctest.Test(t, func(t *testing.T) {
+		s := serverWithoutNode(tokens)
+		s.wire.Pauses.Check(s.ctx)
+		socket, fencing := greeted(t, s), &kmsg.InitProducerIDRequest{TransactionalID: new("shop")}
+		if !isServed(socket, fencing) {
+			t.Fatal("a transactional id is dropped without a pause")
+		}
+		socket.Write(kafkatest.Frames(&kmsg.ApiVersionsRequest{})[:4]) // so that the connection isn't silent meanwhile
+		<-time.After(wire.PauseLimit + 1)
+		socket.Write(kafkatest.Frames(&kmsg.ApiVersionsRequest{})[4:])
+		kafkatest.ReadAnswer(socket, &kmsg.ApiVersionsRequest{})
+		if !isServed(socket, &kmsg.InitProducerIDRequest{}) || isServed(socket, fencing) || !s.hasRefused(meters.AfterPause) {
+			t.Error("the request that fences isn't the only one that is dropped")
+		}
+	})
+}

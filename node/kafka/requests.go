@@ -3,6 +3,7 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/transactions"
 	"github.com/hupe1980/rivven-cluster/node/kafka/internal/wire"
 )
 
@@ -12,7 +13,7 @@ import (
 //
 // These parts of Kafka's protocol are left out, so clients don't find them in ApiVersions:
 //
-//   - transactions (KIP-98), and DescribeProducers (KIP-664)
+//   - transactions with an outside coordinator (KIP-939)
 //   - share groups (KIP-932), and the protocol for the groups of Streams (KIP-1071)
 //   - ACLs, quotas, SCRAM credentials and delegation tokens, because a client's token has a role instead
 //   - OffsetForLeaderEpoch (KIP-320), because we name no leader epochs
@@ -20,6 +21,7 @@ import (
 //   - DescribeTopicPartitions (KIP-966), for which clients fall back to Metadata
 //   - client telemetry (KIP-714), and all requests between brokers and controllers
 func (s *server) routes() []wire.Route {
+	hasTransactions := func() bool { return s.brokers.Current().HasTransactions }
 	return []wire.Route{
 		// Connecting. librdkafka offers SASL only if version 0 of the handshake is listed.
 		{Key: kmsg.ApiVersions, MinVersion: 0, MaxVersion: 4, Handler: wire.Decoded(s.apiVersions), ChangesNothing: true},
@@ -32,7 +34,17 @@ func (s *server) routes() []wire.Route {
 
 		// Producing. Versions of Produce below 3 have the old format, but librdkafka compresses only if 0 is listed.
 		{Key: kmsg.Produce, MinVersion: 0, MaxVersion: 12, Handler: wire.Streamed(s.produce.NewReader)},
-		{Key: kmsg.InitProducerID, MinVersion: 0, MaxVersion: 5, Handler: wire.Decoded(s.produce.InitProducerID), ChangesNothing: true},
+		{Key: kmsg.InitProducerID, MinVersion: 0, MaxVersion: 5, Handler: wire.Decoded(s.transactions.InitProducerID), IsHarmless: transactions.FencesNobody},
+
+		// Transactions. Later versions of AddPartitionsToTxn are for brokers, and those of TxnOffsetCommit name topics by their ids.
+		{Key: kmsg.AddPartitionsToTxn, MinVersion: 0, MaxVersion: 3, Handler: wire.Decoded(s.transactions.AddPartitionsToTxn).If(hasTransactions)},
+		{Key: kmsg.AddOffsetsToTxn, MinVersion: 0, MaxVersion: 4, Handler: wire.Decoded(s.transactions.AddOffsetsToTxn).If(hasTransactions)},
+		{Key: kmsg.TxnOffsetCommit, MinVersion: 0, MaxVersion: 5, Handler: wire.Decoded(s.groups.TxnOffsetCommit).If(hasTransactions)},
+		{Key: kmsg.EndTxn, MinVersion: 0, MaxVersion: 5, Handler: wire.Decoded(s.transactions.EndTxn).If(hasTransactions)},
+		{Key: kmsg.ListTransactions, MinVersion: 0, MaxVersion: 2, Handler: wire.Decoded(s.transactions.ListTransactions).If(hasTransactions), ChangesNothing: true},
+		{Key: kmsg.DescribeTransactions, MinVersion: 0, MaxVersion: 0, Handler: wire.Decoded(s.transactions.DescribeTransactions).If(hasTransactions), ChangesNothing: true},
+		{Key: kmsg.DescribeProducers, MinVersion: 0, MaxVersion: 0, Handler: wire.Decoded(s.transactions.DescribeProducers).If(hasTransactions), ChangesNothing: true},
+		{Key: kmsg.WriteTxnMarkers, MinVersion: 0, MaxVersion: 2, Handler: wire.Decoded(s.transactions.WriteTxnMarkers).If(hasTransactions)},
 
 		// Fetching.
 		{Key: kmsg.Fetch, MinVersion: 4, MaxVersion: 12, Handler: wire.Decoded(s.fetch.Fetch), ChangesNothing: true, MayWait: true},

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/hupe1980/rivven-cluster/internal/ledger"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/kafka"
@@ -186,6 +187,36 @@ func groupRoleRows(admin wire) []roleRow {
 	}
 }
 
+func transactionRoleRows(admin wire) []roleRow {
+	refused, unknown := kerr.TransactionalIDAuthorizationFailed, kerr.InvalidProducerIDMapping
+	p := txnProducer{id: "billing-unknown", producer: 7}
+	withoutRights := func(ask func(wire) int16) func(wire) int16 { // for a request that needs both the id and the topic
+		return func(w wire) int16 {
+			if code := ask(w); code != refused.Code && code != kerr.TopicAuthorizationFailed.Code {
+				return code
+			}
+			return hidden.Code
+		}
+	}
+	return []roleRow{
+		{"find an id", groupViewers, nil, refused, codeFor(&kmsg.FindCoordinatorRequest{Version: 1, CoordinatorKey: "billing", CoordinatorType: 1})},
+		{"take an id", groupUsers, nil, refused, codeFor(initOf("billing", 1000))},
+		{"take a consumer's id", "", nil, refused, codeFor(initOf(ledger.ReservedPrefix+"billing", 1000))},
+		{"add a partition", "admin", unknown, hidden, withoutRights(codeFor(p.addPartitions("orders", 0)))},
+		{"produce in a transaction", "admin", unknown, hidden, withoutRights(codeFor(p.produce("orders", 0, 0, "a")))},
+		{"add a group", groupUsers, unknown, refused, codeFor(p.addGroup("billing"))},
+		{"send offsets", groupUsers, unknown, refused, codeFor(p.offsets("billing", "orders", 1, 0))},
+		{"end a transaction", groupUsers, unknown, refused, codeFor(p.end(true))},
+		{"describe a transaction", groupViewers, kerr.TransactionalIDNotFound, refused, codeFor(describeOf(p.id))},
+		{"list transactions", groupViewers, nil, hidden, func(w wire) int16 {
+			admin.ask(initOf("billing", 1000))
+			return hiddenUnless(len(w.ask(&kmsg.ListTransactionsRequest{}).(*kmsg.ListTransactionsResponse).TransactionStates) > 0)
+		}},
+		{"describe producers", groupViewers, nil, kerr.TopicAuthorizationFailed, codeFor(producersOf("orders", 0))},
+		{"abort a transaction", "admin", nil, kerr.ClusterAuthorizationFailed, codeFor(p.marker("orders", false))},
+	}
+}
+
 // keyRecorder notes the keys of the requests that a row really sends.
 type keyRecorder struct {
 	net.Conn
@@ -218,8 +249,10 @@ func TestAllRolesAgainstAllRequests(t *testing.T) {
 	wantCode(t, "the topic", admin.createTopic("orders", 1), nil)
 	c.until("the groups are served", func() bool { return admin.commit("billing", "orders", 1, "") == 0 })
 
+	c.until("transactions are served", func() bool { return codeFor(initOf("billing", 1000))(admin) == 0 })
+
 	sent := map[int16]bool{}
-	for _, row := range slices.Concat(clusterRoleRows(), topicRoleRows(c, admin), groupRoleRows(admin)) {
+	for _, row := range slices.Concat(clusterRoleRows(), topicRoleRows(c, admin), groupRoleRows(admin), transactionRoleRows(admin)) {
 		for name := range allRoles {
 			want := row.refused
 			if slices.Contains(strings.Fields(row.allowed), name) {

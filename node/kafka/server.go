@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/ledger"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafkalink"
@@ -24,6 +25,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/kafka/internal/meters"
 	"github.com/hupe1980/rivven-cluster/node/kafka/internal/produce"
 	"github.com/hupe1980/rivven-cluster/node/kafka/internal/records"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/transactions"
 	"github.com/hupe1980/rivven-cluster/node/kafka/internal/wire"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
@@ -46,12 +48,13 @@ type server struct {
 	brokers *cluster.Brokers
 	topics  *cluster.Topics
 
-	// The handlers get their clients for logs and groups in join, before the first request is read.
-	discovery *discovery.Handlers
-	produce   *produce.Handlers
-	fetch     *fetch.Handlers
-	groups    *groups.Handlers
-	admin     *admin.Handlers
+	// The handlers get their clients for logs, groups and the ledger in join, before the first request is read.
+	discovery    *discovery.Handlers
+	produce      *produce.Handlers
+	fetch        *fetch.Handlers
+	groups       *groups.Handlers
+	admin        *admin.Handlers
+	transactions *transactions.Handlers
 }
 
 func start(host kafkalink.Host) kafkalink.Server {
@@ -87,6 +90,7 @@ func newServer(host kafkalink.Host) *server {
 	s.admin = &admin.Handlers{Node: host.Node, Brokers: s.brokers, Topics: s.topics, Meters: counts}
 	s.discovery = &discovery.Handlers{Node: host.Node, Brokers: s.brokers, Topics: s.topics, Meters: counts, Create: s.admin.CreateWithDefaults}
 	s.groups = &groups.Handlers{ClusterID: host.Node.ClusterID, Brokers: s.brokers, Topics: s.topics}
+	s.transactions = &transactions.Handlers{Brokers: s.brokers, Topics: s.topics}
 	s.produce = &produce.Handlers{
 		Lifetime:  s.ctx,
 		Clock:     uptime,
@@ -139,6 +143,9 @@ func (s *server) join() error {
 	s.fetch.Logs = logs
 	s.admin.Logs = logs
 	s.groups.Logs = logs
+	s.transactions.Logs = logs
+	s.transactions.Ledger = ledger.Of(s.Node.System())
+	s.produce.Ledger = s.transactions.Ledger
 	s.groups.Client = kafkagroups.NewClient(s.Node.System())
 	s.fetch.Tails.Logs = topiclog.NewClient(s.Node)
 	go s.topics.Follow(s.ctx, s.fetch.Tails.EndAll)

@@ -6,6 +6,8 @@
 // ordinary actor for the whole cluster, the tracker, which tells a group when a member's session is over. A new tracker
 // knows nothing of the past, and gives every member a whole session.
 //
+// The offsets of a transaction wait in the ledger until it commits (transactions.go).
+//
 // The package knows nothing of Kafka's encoding of requests, because every node links it to show groups to operators.
 package kafkagroups
 
@@ -16,6 +18,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hupe1980/rivven-cluster/internal/ledger"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups/groupspb"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
@@ -27,8 +30,9 @@ const (
 	// KeeperName is the name under which operators see the session tracker, which is a singleton.
 	KeeperName = "rivven-kafka-keeper"
 
-	// A group has seatsFormat only while a member has a seat, so older versions can read all other groups.
-	format, seatsFormat              = 1, 2
+	// A group has level12Format only while a member has a seat or it is marked for transactions, so older versions can read all others.
+	format, level12Format            = 1, 2
+	markName                         = "transactions"
 	phaseReminder, retentionReminder = "phase", "retention"
 )
 
@@ -36,6 +40,7 @@ var (
 	metadataItems   = ringactor.Items[string, *groupspb.Metadata]("metadata")      // by member
 	assignmentItems = ringactor.Items[string, *groupspb.Assignment]("assignments") // by member
 	offsetItems     = ringactor.Items[string, *groupspb.StoredOffset]("offsets")   // by offsetName
+	markItems       = ringactor.Items[string, *groupspb.Mark]("marks")             // only markName
 )
 
 // The limits.
@@ -93,6 +98,8 @@ const (
 	// needsResolution asks the node to repeat a heartbeat with its topics. Should it reach a client, that reads
 	// COORDINATOR_LOAD_IN_PROGRESS, and tries again.
 	needsResolution Code = 14
+	// mustWait asks the [Client] to wait for the offsets of committed transactions, and to repeat its request. It is UNSTABLE_OFFSET_COMMIT.
+	mustWait Code = 88
 )
 
 func (c Code) Error() string {
@@ -124,14 +131,14 @@ type group struct {
 }
 
 func handle(t *ringactor.Turn, state *groupspb.Group, message proto.Message) (proto.Message, error) {
-	if state.Format > seatsFormat {
-		return nil, fmt.Errorf("the group has the format %d, but this version knows only %d: upgrade the node", state.Format, seatsFormat)
+	if state.Format > level12Format {
+		return nil, fmt.Errorf("the group has the format %d, but this version knows only %d: upgrade the node", state.Format, level12Format)
 	}
 	g := group{state, t}
 	answer, err := g.dispatch(message)
 	switch {
-	case len(g.Subscriptions) > 0: // each member with a seat has one
-		g.Format = seatsFormat
+	case len(g.Subscriptions) > 0, g.exists() && g.isMarked(): // each member with a seat has a subscription
+		g.Format = level12Format
 	case g.exists():
 		g.Format = format
 	}
@@ -159,16 +166,25 @@ func (g group) dispatch(message proto.Message) (proto.Message, error) {
 		g.endPhase()
 	case *groupspb.Commit:
 		return answerWith(g.commit(m)), nil
+	case *groupspb.CheckCommit:
+		return answerWith(g.checkTransaction(m)), nil
+	case *ledger.Delivery:
+		g.deliver(m)
+		return nil, nil // the ledger's node may not know our types
 	case *groupspb.ReadOffsets:
 		return g.readOffsets(m), nil
 	case *groupspb.DeleteOffsets:
-		return g.deleteOffsets(m.Topics), nil
+		return g.deleteOffsets(m), nil
 	case *groupspb.ForgetTopic:
 		g.forgetTopic(m)
 	case *groupspb.Describe:
 		return g.describe(m.WithMembers), nil
-	case *groupspb.Delete, *groupspb.RetentionOver:
-		return answerWith(g.delete()), nil
+	case *groupspb.Delete:
+		return answerWith(g.delete(m)), nil
+	case *groupspb.RetentionOver:
+		if len(g.Members) == 0 {
+			g.turn.Delete()
+		}
 	default:
 		return nil, ringactor.Unhandled(message)
 	}
@@ -181,21 +197,26 @@ func (g group) now() int64 { return g.turn.Time().UnixMilli() }
 
 // restartRetention begins the time after which a group without members is deleted.
 func (g group) restartRetention() {
-	period := Retention
-	if offsetItems.Len(g.turn) == 0 {
-		period = emptyRetention
+	period := emptyRetention
+	switch {
+	case offsetItems.Len(g.turn) > 0:
+		period = Retention
+	case g.isMarked():
+		period = markRetention
 	}
 	g.turn.Remind(retentionReminder, period, &groupspb.RetentionOver{})
 }
 
-func (g group) delete() Code {
+func (g group) delete(d *groupspb.Delete) Code {
 	switch {
-	case !g.exists():
-		return NoSuchGroup
 	case len(g.Members) > 0:
 		return NotEmpty
+	case g.isMarked() && !d.HasWaited:
+		return mustWait
+	case !g.exists():
+		return NoSuchGroup
 	}
-	g.turn.Delete()
+	g.deleteAllButMark()
 	return 0
 }
 
@@ -204,7 +225,7 @@ func (g group) describe(withMembers bool) *groupspb.Answer {
 		return answerWith(NoSuchGroup)
 	}
 	a := g.summary()
-	a.Owner = g.Owner
+	a.Owner, a.IsMarked = g.Owner, g.isMarked()
 	if !withMembers {
 		return a
 	}

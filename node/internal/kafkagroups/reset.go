@@ -60,6 +60,10 @@ func (in *Inspector) Reset(ctx context.Context, name string, r client.ResetKafka
 		return nil, explainRead(name, err)
 	case len(a.Members) > 0:
 		return nil, ErrHasMembers
+	case a.IsMarked: // so that the reset also covers a topic whose first offsets are on their way
+		if err := in.groups.awaitDeliveries(ctx, name); err != nil {
+			return nil, err
+		}
 	}
 	s := in.newSurvey()
 	before, err := s.offsetsOf(ctx, name)
@@ -156,7 +160,7 @@ func (s *survey) locate(ctx context.Context, p topicPartition, to client.ResetCo
 // firstReadable goes past the events whose loss was accepted. It leaves other errors to the group's consumers.
 func (s *survey) firstReadable(ctx context.Context, p topicPartition, at topiclog.Cursor) uint64 {
 	for {
-		_, err := s.logs.Fetch(ctx, p.topic, p.partition, at, 1, 0)
+		_, err := readOne(ctx, s.logs, p.topic, p.partition, at)
 		lost, ok := errors.AsType[*topiclog.LostError](err)
 		if !ok {
 			return at.Offset

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups/groupspb"
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
@@ -36,11 +37,17 @@ func HighestEpoch(partitions []topic.Partition) (epoch uint64) {
 func RestoredOffset(ctx context.Context, logs *topiclog.Client, key topic.Key, restoreEpoch uint64, o *groupspb.Offset) (int64, error) {
 	// No leader had this very epoch, so the log answers with the place up to which its events are older.
 	probe := topiclog.Cursor{TopicID: key.TopicID, Epoch: min(o.Epoch+epochSlack, restoreEpoch), Offset: uint64(o.Offset)}
-	_, err := logs.Fetch(ctx, key.Topic, key.Partition, probe, 1, 0)
+	_, err := readOne(ctx, logs, key.Topic, key.Partition, probe)
 	if lost, isLost := errors.AsType[*topiclog.LostError](err); isLost {
 		return min(int64(lost.Next.Offset), o.Offset), nil
 	}
 	return o.Offset, err
+}
+
+// readOne returns a page with the event at a cursor, whatever has become of its transaction. So it never needs the ledger.
+func readOne(ctx context.Context, logs *topiclog.Client, name string, partition uint32, at topiclog.Cursor) (topiclog.Page, error) {
+	page, _, err := kafkabatch.LogsOf(logs).Fetch(ctx, name, partition, at, kafkabatch.Reading{MaxBytes: 1, WantsAll: true})
+	return page, err
 }
 
 // enterCluster removes the members that a restore has brought back. Their clients may still run, and would go on from
@@ -61,7 +68,7 @@ func (g group) enterCluster(cluster string) {
 // IsDisplaced is for an offset that was committed in another topic with this name, below this topic's RestoreEpoch. It reports
 // whether that topic came after this log's events, and before their deletion was undone. The group's own offset is then lost.
 func IsDisplaced(ctx context.Context, logs *topiclog.Client, key topic.Key, o *groupspb.Offset) (bool, error) {
-	page, err := logs.Fetch(ctx, key.Topic, key.Partition, topiclog.Cursor{}, 1, 0)
+	page, err := readOne(ctx, logs, key.Topic, key.Partition, topiclog.Cursor{})
 	return len(page.Events) > 0 && page.Events[0].Next.Epoch < o.Epoch, err // a new topic's epochs begin above those of all deleted ones
 }
 

@@ -78,7 +78,7 @@ func (Phase) EnumDescriptor() ([]byte, []int) {
 // Group is the state of a key. Each heartbeat decodes it, so all that is large is in items.
 type Group struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The version of the format: 2 while a member has a seat, and otherwise 1. It is 0 while the group doesn't exist.
+	// The version of the format: 2 while a member has a seat or the group has a Mark, and otherwise 1. It is 0 while the group doesn't exist.
 	Format       uint32 `protobuf:"varint,1,opt,name=format,proto3" json:"format,omitempty"`
 	Phase        Phase  `protobuf:"varint,2,opt,name=phase,proto3,enum=rivven.kafkagroups.v1.Phase" json:"phase,omitempty"`
 	Generation   int32  `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
@@ -1627,8 +1627,10 @@ type Commit struct {
 	Caller *Caller                `protobuf:"bytes,1,opt,name=caller,proto3" json:"caller,omitempty"`
 	Topics []*TopicOffsets        `protobuf:"bytes,2,rep,name=topics,proto3" json:"topics,omitempty"`
 	// The tracker has found room for the group, in case it is new.
-	MayCreate     bool   `protobuf:"varint,3,opt,name=may_create,json=mayCreate,proto3" json:"may_create,omitempty"`
-	Owner         string `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"` // for a group that has none yet
+	MayCreate bool   `protobuf:"varint,3,opt,name=may_create,json=mayCreate,proto3" json:"may_create,omitempty"`
+	Owner     string `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"` // for a group that has none yet
+	// The offsets of the transactions that had committed before this request have arrived. Only a group with a Mark asks for that.
+	HasWaited     bool `protobuf:"varint,5,opt,name=has_waited,json=hasWaited,proto3" json:"has_waited,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1691,6 +1693,189 @@ func (x *Commit) GetOwner() string {
 	return ""
 }
 
+func (x *Commit) GetHasWaited() bool {
+	if x != nil {
+		return x.HasWaited
+	}
+	return false
+}
+
+// Mark is an item. It says that the ledger of transactions may have offsets for the group, and needs feature level 12.
+type Mark struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	RenewedMs     int64                  `protobuf:"varint,1,opt,name=renewed_ms,json=renewedMs,proto3" json:"renewed_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Mark) Reset() {
+	*x = Mark{}
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Mark) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Mark) ProtoMessage() {}
+
+func (x *Mark) ProtoReflect() protoreflect.Message {
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Mark.ProtoReflect.Descriptor instead.
+func (*Mark) Descriptor() ([]byte, []int) {
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *Mark) GetRenewedMs() int64 {
+	if x != nil {
+		return x.RenewedMs
+	}
+	return 0
+}
+
+// CheckCommit asks whether a transaction may commit some offsets, and gives the group a Mark. It stores no offset.
+type CheckCommit struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Caller        *Caller                `protobuf:"bytes,1,opt,name=caller,proto3" json:"caller,omitempty"`
+	Topics        []*TopicOffsets        `protobuf:"bytes,2,rep,name=topics,proto3" json:"topics,omitempty"`
+	MayCreate     bool                   `protobuf:"varint,3,opt,name=may_create,json=mayCreate,proto3" json:"may_create,omitempty"` // as in Commit
+	Owner         string                 `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckCommit) Reset() {
+	*x = CheckCommit{}
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckCommit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckCommit) ProtoMessage() {}
+
+func (x *CheckCommit) ProtoReflect() protoreflect.Message {
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckCommit.ProtoReflect.Descriptor instead.
+func (*CheckCommit) Descriptor() ([]byte, []int) {
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *CheckCommit) GetCaller() *Caller {
+	if x != nil {
+		return x.Caller
+	}
+	return nil
+}
+
+func (x *CheckCommit) GetTopics() []*TopicOffsets {
+	if x != nil {
+		return x.Topics
+	}
+	return nil
+}
+
+func (x *CheckCommit) GetMayCreate() bool {
+	if x != nil {
+		return x.MayCreate
+	}
+	return false
+}
+
+func (x *CheckCommit) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+// TransactionalOffsets is a message in a parcel of the ledger.
+type TransactionalOffsets struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Topics []*TopicOffsets        `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
+	Owner  string                 `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"` // for a group that has none yet
+	// Makes each offset count towards the ledger's limit with at least minOffsetBytes.
+	Padding       []byte `protobuf:"bytes,3,opt,name=padding,proto3" json:"padding,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TransactionalOffsets) Reset() {
+	*x = TransactionalOffsets{}
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TransactionalOffsets) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TransactionalOffsets) ProtoMessage() {}
+
+func (x *TransactionalOffsets) ProtoReflect() protoreflect.Message {
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TransactionalOffsets.ProtoReflect.Descriptor instead.
+func (*TransactionalOffsets) Descriptor() ([]byte, []int) {
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *TransactionalOffsets) GetTopics() []*TopicOffsets {
+	if x != nil {
+		return x.Topics
+	}
+	return nil
+}
+
+func (x *TransactionalOffsets) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *TransactionalOffsets) GetPadding() []byte {
+	if x != nil {
+		return x.Padding
+	}
+	return nil
+}
+
 // ReadOffsets asks for one page.
 type ReadOffsets struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1704,7 +1889,7 @@ type ReadOffsets struct {
 
 func (x *ReadOffsets) Reset() {
 	*x = ReadOffsets{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[21]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1716,7 +1901,7 @@ func (x *ReadOffsets) String() string {
 func (*ReadOffsets) ProtoMessage() {}
 
 func (x *ReadOffsets) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[21]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1729,7 +1914,7 @@ func (x *ReadOffsets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadOffsets.ProtoReflect.Descriptor instead.
 func (*ReadOffsets) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{21}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ReadOffsets) GetTopics() []string {
@@ -1757,7 +1942,7 @@ type ForgetTopic struct {
 
 func (x *ForgetTopic) Reset() {
 	*x = ForgetTopic{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[22]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1769,7 +1954,7 @@ func (x *ForgetTopic) String() string {
 func (*ForgetTopic) ProtoMessage() {}
 
 func (x *ForgetTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[22]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1782,7 +1967,7 @@ func (x *ForgetTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetTopic.ProtoReflect.Descriptor instead.
 func (*ForgetTopic) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{22}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ForgetTopic) GetTopic() string {
@@ -1803,13 +1988,14 @@ func (x *ForgetTopic) GetTopicId() string {
 type DeleteOffsets struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Topics        []*TopicPartitions     `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
+	HasWaited     bool                   `protobuf:"varint,2,opt,name=has_waited,json=hasWaited,proto3" json:"has_waited,omitempty"` // as in Commit
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DeleteOffsets) Reset() {
 	*x = DeleteOffsets{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[23]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1821,7 +2007,7 @@ func (x *DeleteOffsets) String() string {
 func (*DeleteOffsets) ProtoMessage() {}
 
 func (x *DeleteOffsets) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[23]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1834,7 +2020,7 @@ func (x *DeleteOffsets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOffsets.ProtoReflect.Descriptor instead.
 func (*DeleteOffsets) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{23}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *DeleteOffsets) GetTopics() []*TopicPartitions {
@@ -1842,6 +2028,13 @@ func (x *DeleteOffsets) GetTopics() []*TopicPartitions {
 		return x.Topics
 	}
 	return nil
+}
+
+func (x *DeleteOffsets) GetHasWaited() bool {
+	if x != nil {
+		return x.HasWaited
+	}
+	return false
 }
 
 type TopicPartitions struct {
@@ -1855,7 +2048,7 @@ type TopicPartitions struct {
 
 func (x *TopicPartitions) Reset() {
 	*x = TopicPartitions{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[24]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1867,7 +2060,7 @@ func (x *TopicPartitions) String() string {
 func (*TopicPartitions) ProtoMessage() {}
 
 func (x *TopicPartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[24]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1880,7 +2073,7 @@ func (x *TopicPartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicPartitions.ProtoReflect.Descriptor instead.
 func (*TopicPartitions) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{24}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *TopicPartitions) GetTopic() string {
@@ -1913,7 +2106,7 @@ type Describe struct {
 
 func (x *Describe) Reset() {
 	*x = Describe{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[25]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1925,7 +2118,7 @@ func (x *Describe) String() string {
 func (*Describe) ProtoMessage() {}
 
 func (x *Describe) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[25]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1938,7 +2131,7 @@ func (x *Describe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Describe.ProtoReflect.Descriptor instead.
 func (*Describe) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{25}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Describe) GetWithMembers() bool {
@@ -1950,13 +2143,14 @@ func (x *Describe) GetWithMembers() bool {
 
 type Delete struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	HasWaited     bool                   `protobuf:"varint,1,opt,name=has_waited,json=hasWaited,proto3" json:"has_waited,omitempty"` // as in Commit
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Delete) Reset() {
 	*x = Delete{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[26]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1968,7 +2162,7 @@ func (x *Delete) String() string {
 func (*Delete) ProtoMessage() {}
 
 func (x *Delete) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[26]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1981,7 +2175,14 @@ func (x *Delete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delete.ProtoReflect.Descriptor instead.
 func (*Delete) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{26}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *Delete) GetHasWaited() bool {
+	if x != nil {
+		return x.HasWaited
+	}
+	return false
 }
 
 // Expire says that the tracker has heard nothing from a member for its whole session.
@@ -1994,7 +2195,7 @@ type Expire struct {
 
 func (x *Expire) Reset() {
 	*x = Expire{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[27]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2006,7 +2207,7 @@ func (x *Expire) String() string {
 func (*Expire) ProtoMessage() {}
 
 func (x *Expire) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[27]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2019,7 +2220,7 @@ func (x *Expire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Expire.ProtoReflect.Descriptor instead.
 func (*Expire) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{27}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Expire) GetMember() string {
@@ -2038,7 +2239,7 @@ type PhaseOver struct {
 
 func (x *PhaseOver) Reset() {
 	*x = PhaseOver{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[28]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2050,7 +2251,7 @@ func (x *PhaseOver) String() string {
 func (*PhaseOver) ProtoMessage() {}
 
 func (x *PhaseOver) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[28]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2063,7 +2264,7 @@ func (x *PhaseOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PhaseOver.ProtoReflect.Descriptor instead.
 func (*PhaseOver) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{28}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{31}
 }
 
 type RetentionOver struct {
@@ -2074,7 +2275,7 @@ type RetentionOver struct {
 
 func (x *RetentionOver) Reset() {
 	*x = RetentionOver{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[29]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2086,7 +2287,7 @@ func (x *RetentionOver) String() string {
 func (*RetentionOver) ProtoMessage() {}
 
 func (x *RetentionOver) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[29]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2099,7 +2300,7 @@ func (x *RetentionOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionOver.ProtoReflect.Descriptor instead.
 func (*RetentionOver) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{29}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{32}
 }
 
 // Answer is the answer to every message.
@@ -2130,13 +2331,15 @@ type Answer struct {
 	IntervalMs   int32              `protobuf:"varint,18,opt,name=interval_ms,json=intervalMs,proto3" json:"interval_ms,omitempty"`
 	// For a Describe of a group whose members all have seats. It replaces members, which could be far larger.
 	ConsumerGroup *Group `protobuf:"bytes,19,opt,name=consumer_group,json=consumerGroup,proto3" json:"consumer_group,omitempty"`
+	// For ReadOffsets and Describe: the group has a Mark.
+	IsMarked      bool `protobuf:"varint,20,opt,name=is_marked,json=isMarked,proto3" json:"is_marked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[30]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2148,7 +2351,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[30]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2161,7 +2364,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{30}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Answer) GetCode() int32 {
@@ -2297,6 +2500,13 @@ func (x *Answer) GetConsumerGroup() *Group {
 	return nil
 }
 
+func (x *Answer) GetIsMarked() bool {
+	if x != nil {
+		return x.IsMarked
+	}
+	return false
+}
+
 type MemberView struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -2311,7 +2521,7 @@ type MemberView struct {
 
 func (x *MemberView) Reset() {
 	*x = MemberView{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[31]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2323,7 +2533,7 @@ func (x *MemberView) String() string {
 func (*MemberView) ProtoMessage() {}
 
 func (x *MemberView) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[31]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2336,7 +2546,7 @@ func (x *MemberView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberView.ProtoReflect.Descriptor instead.
 func (*MemberView) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{31}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *MemberView) GetId() string {
@@ -2393,7 +2603,7 @@ type Admit struct {
 
 func (x *Admit) Reset() {
 	*x = Admit{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[32]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2405,7 +2615,7 @@ func (x *Admit) String() string {
 func (*Admit) ProtoMessage() {}
 
 func (x *Admit) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[32]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2418,7 +2628,7 @@ func (x *Admit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Admit.ProtoReflect.Descriptor instead.
 func (*Admit) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{32}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Admit) GetGroup() string {
@@ -2453,7 +2663,7 @@ type Renew struct {
 
 func (x *Renew) Reset() {
 	*x = Renew{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[33]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2465,7 +2675,7 @@ func (x *Renew) String() string {
 func (*Renew) ProtoMessage() {}
 
 func (x *Renew) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[33]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2478,7 +2688,7 @@ func (x *Renew) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Renew.ProtoReflect.Descriptor instead.
 func (*Renew) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{33}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Renew) GetGroup() string {
@@ -2647,21 +2857,38 @@ const file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"partitions\x18\x03 \x01(\rR\n" +
 	"partitions\"@\n" +
 	"\x05Leave\x127\n" +
-	"\amembers\x18\x01 \x03(\v2\x1d.rivven.kafkagroups.v1.CallerR\amembers\"\xb1\x01\n" +
+	"\amembers\x18\x01 \x03(\v2\x1d.rivven.kafkagroups.v1.CallerR\amembers\"\xd0\x01\n" +
 	"\x06Commit\x125\n" +
 	"\x06caller\x18\x01 \x01(\v2\x1d.rivven.kafkagroups.v1.CallerR\x06caller\x12;\n" +
 	"\x06topics\x18\x02 \x03(\v2#.rivven.kafkagroups.v1.TopicOffsetsR\x06topics\x12\x1d\n" +
 	"\n" +
 	"may_create\x18\x03 \x01(\bR\tmayCreate\x12\x14\n" +
-	"\x05owner\x18\x04 \x01(\tR\x05owner\"9\n" +
+	"\x05owner\x18\x04 \x01(\tR\x05owner\x12\x1d\n" +
+	"\n" +
+	"has_waited\x18\x05 \x01(\bR\thasWaited\"%\n" +
+	"\x04Mark\x12\x1d\n" +
+	"\n" +
+	"renewed_ms\x18\x01 \x01(\x03R\trenewedMs\"\xb6\x01\n" +
+	"\vCheckCommit\x125\n" +
+	"\x06caller\x18\x01 \x01(\v2\x1d.rivven.kafkagroups.v1.CallerR\x06caller\x12;\n" +
+	"\x06topics\x18\x02 \x03(\v2#.rivven.kafkagroups.v1.TopicOffsetsR\x06topics\x12\x1d\n" +
+	"\n" +
+	"may_create\x18\x03 \x01(\bR\tmayCreate\x12\x14\n" +
+	"\x05owner\x18\x04 \x01(\tR\x05owner\"\x83\x01\n" +
+	"\x14TransactionalOffsets\x12;\n" +
+	"\x06topics\x18\x01 \x03(\v2#.rivven.kafkagroups.v1.TopicOffsetsR\x06topics\x12\x14\n" +
+	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x18\n" +
+	"\apadding\x18\x03 \x01(\fR\apadding\"9\n" +
 	"\vReadOffsets\x12\x16\n" +
 	"\x06topics\x18\x01 \x03(\tR\x06topics\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\">\n" +
 	"\vForgetTopic\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x19\n" +
-	"\btopic_id\x18\x02 \x01(\tR\atopicId\"O\n" +
+	"\btopic_id\x18\x02 \x01(\tR\atopicId\"n\n" +
 	"\rDeleteOffsets\x12>\n" +
-	"\x06topics\x18\x01 \x03(\v2&.rivven.kafkagroups.v1.TopicPartitionsR\x06topics\"b\n" +
+	"\x06topics\x18\x01 \x03(\v2&.rivven.kafkagroups.v1.TopicPartitionsR\x06topics\x12\x1d\n" +
+	"\n" +
+	"has_waited\x18\x02 \x01(\bR\thasWaited\"b\n" +
 	"\x0fTopicPartitions\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1e\n" +
 	"\n" +
@@ -2669,12 +2896,14 @@ const file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"partitions\x12\x19\n" +
 	"\btopic_id\x18\x03 \x01(\tR\atopicId\"-\n" +
 	"\bDescribe\x12!\n" +
-	"\fwith_members\x18\x01 \x01(\bR\vwithMembers\"\b\n" +
-	"\x06Delete\" \n" +
+	"\fwith_members\x18\x01 \x01(\bR\vwithMembers\"'\n" +
+	"\x06Delete\x12\x1d\n" +
+	"\n" +
+	"has_waited\x18\x01 \x01(\bR\thasWaited\" \n" +
 	"\x06Expire\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\tR\x06member\"\v\n" +
 	"\tPhaseOver\"\x0f\n" +
-	"\rRetentionOver\"\xfc\x05\n" +
+	"\rRetentionOver\"\x99\x06\n" +
 	"\x06Answer\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x122\n" +
 	"\x05phase\x18\x02 \x01(\x0e2\x1c.rivven.kafkagroups.v1.PhaseR\x05phase\x12\x1e\n" +
@@ -2700,7 +2929,8 @@ const file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\bassigned\x18\x11 \x03(\v2&.rivven.kafkagroups.v1.TopicPartitionsR\bassigned\x12\x1f\n" +
 	"\vinterval_ms\x18\x12 \x01(\x05R\n" +
 	"intervalMs\x12C\n" +
-	"\x0econsumer_group\x18\x13 \x01(\v2\x1c.rivven.kafkagroups.v1.GroupR\rconsumerGroup\"\xa0\x01\n" +
+	"\x0econsumer_group\x18\x13 \x01(\v2\x1c.rivven.kafkagroups.v1.GroupR\rconsumerGroup\x12\x1b\n" +
+	"\tis_marked\x18\x14 \x01(\bR\bisMarked\"\xa0\x01\n" +
 	"\n" +
 	"MemberView\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
@@ -2738,43 +2968,46 @@ func file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP() []byte {
 }
 
 var file_node_internal_kafkagroups_groupspb_groups_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
+var file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
 var file_node_internal_kafkagroups_groupspb_groups_proto_goTypes = []any{
-	(Phase)(0),                // 0: rivven.kafkagroups.v1.Phase
-	(*Group)(nil),             // 1: rivven.kafkagroups.v1.Group
-	(*Subscription)(nil),      // 2: rivven.kafkagroups.v1.Subscription
-	(*Table)(nil),             // 3: rivven.kafkagroups.v1.Table
-	(*Member)(nil),            // 4: rivven.kafkagroups.v1.Member
-	(*Invitation)(nil),        // 5: rivven.kafkagroups.v1.Invitation
-	(*Metadata)(nil),          // 6: rivven.kafkagroups.v1.Metadata
-	(*Assignment)(nil),        // 7: rivven.kafkagroups.v1.Assignment
-	(*StoredOffset)(nil),      // 8: rivven.kafkagroups.v1.StoredOffset
-	(*TopicOffsets)(nil),      // 9: rivven.kafkagroups.v1.TopicOffsets
-	(*Offset)(nil),            // 10: rivven.kafkagroups.v1.Offset
-	(*Caller)(nil),            // 11: rivven.kafkagroups.v1.Caller
-	(*Join)(nil),              // 12: rivven.kafkagroups.v1.Join
-	(*Sync)(nil),              // 13: rivven.kafkagroups.v1.Sync
-	(*Heartbeat)(nil),         // 14: rivven.kafkagroups.v1.Heartbeat
-	(*ConsumerHeartbeat)(nil), // 15: rivven.kafkagroups.v1.ConsumerHeartbeat
-	(*TopicNames)(nil),        // 16: rivven.kafkagroups.v1.TopicNames
-	(*PartitionList)(nil),     // 17: rivven.kafkagroups.v1.PartitionList
-	(*Resolution)(nil),        // 18: rivven.kafkagroups.v1.Resolution
-	(*Topic)(nil),             // 19: rivven.kafkagroups.v1.Topic
-	(*Leave)(nil),             // 20: rivven.kafkagroups.v1.Leave
-	(*Commit)(nil),            // 21: rivven.kafkagroups.v1.Commit
-	(*ReadOffsets)(nil),       // 22: rivven.kafkagroups.v1.ReadOffsets
-	(*ForgetTopic)(nil),       // 23: rivven.kafkagroups.v1.ForgetTopic
-	(*DeleteOffsets)(nil),     // 24: rivven.kafkagroups.v1.DeleteOffsets
-	(*TopicPartitions)(nil),   // 25: rivven.kafkagroups.v1.TopicPartitions
-	(*Describe)(nil),          // 26: rivven.kafkagroups.v1.Describe
-	(*Delete)(nil),            // 27: rivven.kafkagroups.v1.Delete
-	(*Expire)(nil),            // 28: rivven.kafkagroups.v1.Expire
-	(*PhaseOver)(nil),         // 29: rivven.kafkagroups.v1.PhaseOver
-	(*RetentionOver)(nil),     // 30: rivven.kafkagroups.v1.RetentionOver
-	(*Answer)(nil),            // 31: rivven.kafkagroups.v1.Answer
-	(*MemberView)(nil),        // 32: rivven.kafkagroups.v1.MemberView
-	(*Admit)(nil),             // 33: rivven.kafkagroups.v1.Admit
-	(*Renew)(nil),             // 34: rivven.kafkagroups.v1.Renew
+	(Phase)(0),                   // 0: rivven.kafkagroups.v1.Phase
+	(*Group)(nil),                // 1: rivven.kafkagroups.v1.Group
+	(*Subscription)(nil),         // 2: rivven.kafkagroups.v1.Subscription
+	(*Table)(nil),                // 3: rivven.kafkagroups.v1.Table
+	(*Member)(nil),               // 4: rivven.kafkagroups.v1.Member
+	(*Invitation)(nil),           // 5: rivven.kafkagroups.v1.Invitation
+	(*Metadata)(nil),             // 6: rivven.kafkagroups.v1.Metadata
+	(*Assignment)(nil),           // 7: rivven.kafkagroups.v1.Assignment
+	(*StoredOffset)(nil),         // 8: rivven.kafkagroups.v1.StoredOffset
+	(*TopicOffsets)(nil),         // 9: rivven.kafkagroups.v1.TopicOffsets
+	(*Offset)(nil),               // 10: rivven.kafkagroups.v1.Offset
+	(*Caller)(nil),               // 11: rivven.kafkagroups.v1.Caller
+	(*Join)(nil),                 // 12: rivven.kafkagroups.v1.Join
+	(*Sync)(nil),                 // 13: rivven.kafkagroups.v1.Sync
+	(*Heartbeat)(nil),            // 14: rivven.kafkagroups.v1.Heartbeat
+	(*ConsumerHeartbeat)(nil),    // 15: rivven.kafkagroups.v1.ConsumerHeartbeat
+	(*TopicNames)(nil),           // 16: rivven.kafkagroups.v1.TopicNames
+	(*PartitionList)(nil),        // 17: rivven.kafkagroups.v1.PartitionList
+	(*Resolution)(nil),           // 18: rivven.kafkagroups.v1.Resolution
+	(*Topic)(nil),                // 19: rivven.kafkagroups.v1.Topic
+	(*Leave)(nil),                // 20: rivven.kafkagroups.v1.Leave
+	(*Commit)(nil),               // 21: rivven.kafkagroups.v1.Commit
+	(*Mark)(nil),                 // 22: rivven.kafkagroups.v1.Mark
+	(*CheckCommit)(nil),          // 23: rivven.kafkagroups.v1.CheckCommit
+	(*TransactionalOffsets)(nil), // 24: rivven.kafkagroups.v1.TransactionalOffsets
+	(*ReadOffsets)(nil),          // 25: rivven.kafkagroups.v1.ReadOffsets
+	(*ForgetTopic)(nil),          // 26: rivven.kafkagroups.v1.ForgetTopic
+	(*DeleteOffsets)(nil),        // 27: rivven.kafkagroups.v1.DeleteOffsets
+	(*TopicPartitions)(nil),      // 28: rivven.kafkagroups.v1.TopicPartitions
+	(*Describe)(nil),             // 29: rivven.kafkagroups.v1.Describe
+	(*Delete)(nil),               // 30: rivven.kafkagroups.v1.Delete
+	(*Expire)(nil),               // 31: rivven.kafkagroups.v1.Expire
+	(*PhaseOver)(nil),            // 32: rivven.kafkagroups.v1.PhaseOver
+	(*RetentionOver)(nil),        // 33: rivven.kafkagroups.v1.RetentionOver
+	(*Answer)(nil),               // 34: rivven.kafkagroups.v1.Answer
+	(*MemberView)(nil),           // 35: rivven.kafkagroups.v1.MemberView
+	(*Admit)(nil),                // 36: rivven.kafkagroups.v1.Admit
+	(*Renew)(nil),                // 37: rivven.kafkagroups.v1.Renew
 }
 var file_node_internal_kafkagroups_groupspb_groups_proto_depIdxs = []int32{
 	0,  // 0: rivven.kafkagroups.v1.Group.phase:type_name -> rivven.kafkagroups.v1.Phase
@@ -2792,23 +3025,26 @@ var file_node_internal_kafkagroups_groupspb_groups_proto_depIdxs = []int32{
 	16, // 12: rivven.kafkagroups.v1.ConsumerHeartbeat.names:type_name -> rivven.kafkagroups.v1.TopicNames
 	17, // 13: rivven.kafkagroups.v1.ConsumerHeartbeat.owned:type_name -> rivven.kafkagroups.v1.PartitionList
 	18, // 14: rivven.kafkagroups.v1.ConsumerHeartbeat.resolution:type_name -> rivven.kafkagroups.v1.Resolution
-	25, // 15: rivven.kafkagroups.v1.PartitionList.topics:type_name -> rivven.kafkagroups.v1.TopicPartitions
+	28, // 15: rivven.kafkagroups.v1.PartitionList.topics:type_name -> rivven.kafkagroups.v1.TopicPartitions
 	19, // 16: rivven.kafkagroups.v1.Resolution.topics:type_name -> rivven.kafkagroups.v1.Topic
 	11, // 17: rivven.kafkagroups.v1.Leave.members:type_name -> rivven.kafkagroups.v1.Caller
 	11, // 18: rivven.kafkagroups.v1.Commit.caller:type_name -> rivven.kafkagroups.v1.Caller
 	9,  // 19: rivven.kafkagroups.v1.Commit.topics:type_name -> rivven.kafkagroups.v1.TopicOffsets
-	25, // 20: rivven.kafkagroups.v1.DeleteOffsets.topics:type_name -> rivven.kafkagroups.v1.TopicPartitions
-	0,  // 21: rivven.kafkagroups.v1.Answer.phase:type_name -> rivven.kafkagroups.v1.Phase
-	32, // 22: rivven.kafkagroups.v1.Answer.members:type_name -> rivven.kafkagroups.v1.MemberView
-	9,  // 23: rivven.kafkagroups.v1.Answer.topics:type_name -> rivven.kafkagroups.v1.TopicOffsets
-	2,  // 24: rivven.kafkagroups.v1.Answer.subscription:type_name -> rivven.kafkagroups.v1.Subscription
-	25, // 25: rivven.kafkagroups.v1.Answer.assigned:type_name -> rivven.kafkagroups.v1.TopicPartitions
-	1,  // 26: rivven.kafkagroups.v1.Answer.consumer_group:type_name -> rivven.kafkagroups.v1.Group
-	27, // [27:27] is the sub-list for method output_type
-	27, // [27:27] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	11, // 20: rivven.kafkagroups.v1.CheckCommit.caller:type_name -> rivven.kafkagroups.v1.Caller
+	9,  // 21: rivven.kafkagroups.v1.CheckCommit.topics:type_name -> rivven.kafkagroups.v1.TopicOffsets
+	9,  // 22: rivven.kafkagroups.v1.TransactionalOffsets.topics:type_name -> rivven.kafkagroups.v1.TopicOffsets
+	28, // 23: rivven.kafkagroups.v1.DeleteOffsets.topics:type_name -> rivven.kafkagroups.v1.TopicPartitions
+	0,  // 24: rivven.kafkagroups.v1.Answer.phase:type_name -> rivven.kafkagroups.v1.Phase
+	35, // 25: rivven.kafkagroups.v1.Answer.members:type_name -> rivven.kafkagroups.v1.MemberView
+	9,  // 26: rivven.kafkagroups.v1.Answer.topics:type_name -> rivven.kafkagroups.v1.TopicOffsets
+	2,  // 27: rivven.kafkagroups.v1.Answer.subscription:type_name -> rivven.kafkagroups.v1.Subscription
+	28, // 28: rivven.kafkagroups.v1.Answer.assigned:type_name -> rivven.kafkagroups.v1.TopicPartitions
+	1,  // 29: rivven.kafkagroups.v1.Answer.consumer_group:type_name -> rivven.kafkagroups.v1.Group
+	30, // [30:30] is the sub-list for method output_type
+	30, // [30:30] is the sub-list for method input_type
+	30, // [30:30] is the sub-list for extension type_name
+	30, // [30:30] is the sub-list for extension extendee
+	0,  // [0:30] is the sub-list for field type_name
 }
 
 func init() { file_node_internal_kafkagroups_groupspb_groups_proto_init() }
@@ -2823,7 +3059,7 @@ func file_node_internal_kafkagroups_groupspb_groups_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc), len(file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   34,
+			NumMessages:   37,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -178,6 +178,7 @@ func (b *Brokers) viewFor(listener int) *View {
 	v.Self, _ = brokerAt(BrokerID(b.self), own)
 	v.IsUpgraded = b.state.NodeCount() > 0 && b.state.MinFeatureLevel() >= featurelevel.KafkaSettings
 	v.HasConsumerProtocol = v.IsUpgraded && b.state.MinFeatureLevel() >= featurelevel.ConsumerProtocol
+	v.HasTransactions = b.state.NodeCount() == 0 || b.state.MinFeatureLevel() >= featurelevel.Transactions
 	allShareAddress := true
 	for _, m := range b.members.Sorted() {
 		address := m.Tags[addressTags[listener]]

@@ -56,6 +56,9 @@ func (t *Topic) Key(partition int32) topic.Key {
 	return topic.Key{Topic: t.Name, TopicID: t.ID, Partition: uint32(partition)}
 }
 
+// Partitions returns the number of its partitions.
+func (t *Topic) Partitions() int { return t.partitions }
+
 // CheckPartition returns UNKNOWN_TOPIC_OR_PARTITION unless the topic has the partition.
 func (t *Topic) CheckPartition(partition int32) error {
 	if partition < 0 || int(partition) >= t.partitions {

@@ -37,6 +37,8 @@ type View struct {
 	IsUpgraded bool
 	// HasConsumerProtocol means that all nodes serve Kafka's newer protocol for groups.
 	HasConsumerProtocol bool
+	// HasTransactions means that no known node is too old for transactions.
+	HasTransactions bool
 	// isUp says for each known member whether its process runs.
 	isUp map[uint64]bool
 	// patterns match the names of the topics that the running nodes store.

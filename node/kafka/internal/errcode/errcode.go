@@ -73,6 +73,3 @@ func Message(err error) *string {
 
 // ErrRedirected sends a client away from a node that drains. It has no effect.
 var ErrRedirected = Refuse(kerr.NotLeaderForPartition, "this node is about to stop")
-
-// ErrTransactions refuses all that belongs to a transaction. Clients give up at once after its code.
-var ErrTransactions = Refuse(kerr.TransactionalIDAuthorizationFailed, "this server has no transactions")

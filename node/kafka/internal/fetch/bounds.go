@@ -22,26 +22,34 @@ type logBounds struct {
 	askedAt              time.Duration
 }
 
+// boundsKey keeps the isolation levels apart, because an open transaction ends the log for only one of them.
+type boundsKey struct {
+	topic.Key
+	wantsAll bool
+}
+
+func (q pageQuery) boundsKey() boundsKey { return boundsKey{q.key, q.wantsAll} }
+
 // boundsCache remembers the bounds of logs with a backlog. A full answer must name them for the partitions that it has no room
 // for, and asking the leaders of a thousand partitions each time would cost more than the reading. An entry is only ever
 // replaced by one that was asked for later.
 type boundsCache struct {
 	mu        sync.Mutex
-	byKey     map[topic.Key]logBounds
+	byKey     map[boundsKey]logBounds
 	clearedAt time.Duration
 }
 
-func (bc *boundsCache) get(key topic.Key) logBounds {
+func (bc *boundsCache) get(key boundsKey) logBounds {
 	bc.mu.Lock()
 	defer bc.mu.Unlock()
 	return bc.byKey[key]
 }
 
-func (bc *boundsCache) put(key topic.Key, b logBounds) {
+func (bc *boundsCache) put(key boundsKey, b logBounds) {
 	bc.mu.Lock()
 	defer bc.mu.Unlock()
 	if bc.byKey == nil {
-		bc.byKey = map[topic.Key]logBounds{}
+		bc.byKey = map[boundsKey]logBounds{}
 	}
 	if b.askedAt > bc.byKey[key].askedAt {
 		bc.byKey[key] = b
@@ -70,7 +78,7 @@ func (f *fetchRequest) fillMissingBounds() {
 		if s.answer.HighWatermark >= 0 || s.answer.ErrorCode != 0 {
 			continue
 		}
-		if b := f.bounds.get(s.key); b.askedAt >= f.ConnectedAt() && b.highWaterMark > s.offset {
+		if b := f.bounds.get(s.boundsKey()); b.askedAt >= f.ConnectedAt() && b.highWaterMark > s.offset {
 			s.setBounds(b.start, b.highWaterMark)
 			if len(toAsk) >= wire.JobsAtOnce {
 				continue
@@ -102,7 +110,7 @@ func (f *fetchRequest) askForBounds(ctx context.Context, s *slot) {
 		s.answer.ErrorCode = kerr.OffsetOutOfRange.Code
 	default:
 		s.setBounds(start.Offset, end.Offset)
-		f.bounds.put(s.key, logBounds{start.Offset, end.Offset, f.Began})
+		f.bounds.put(s.boundsKey(), logBounds{start.Offset, end.Offset, f.Began})
 		if s.offset == end.Offset { // so that the next request needn't ask
 			f.Tails.ensure(s, start.Offset, f.Call)
 		}

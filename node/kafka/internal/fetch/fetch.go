@@ -33,6 +33,8 @@ const (
 	readTimeout, stragglerTimeout = 5 * time.Second, time.Second
 	// fetchEntryBytes is the size of a partition's entry in the answer, without its events.
 	fetchEntryBytes = 42
+	// readUncommitted is the isolation level of consumers that see the records of open and aborted transactions (KIP-98).
+	readUncommitted = 0
 )
 
 // Handlers answers the requests of consumers that read logs.
@@ -99,7 +101,10 @@ type fetchRequest struct {
 //   - We decline every session, as a broker may, because an idle partition costs a request only a lookup (tails.go).
 //   - If there is no room for a whole batch, the client may get only its first records.
 //   - A response has about 8 MiB at most, and waits for at most 30 seconds.
-//   - The last stable offset is the high-water mark, because there are no transactions. Leader epochs are ignored.
+//   - With read_committed, we leave out aborted records instead of listing their transactions (pages.go), and a partition's first
+//     open record counts as its high-water mark too.
+//   - With read_uncommitted, the last stable offset is the high-water mark, so that such a reader never needs the ledger.
+//   - Leader epochs are ignored.
 func (h *Handlers) Fetch(c *wire.Call, r *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 	if r.SessionID != 0 && r.SessionEpoch > 0 { // the server begins no session, but a client may end or replace one
 		out.ErrorCode = kerr.FetchSessionIDNotFound.Code
@@ -189,7 +194,7 @@ func (f *fetchRequest) prepare(r *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 			answers[i].HighWatermark = -1
 			answers[i].RecordBatches = []byte{} // some clients can't read null here
 			s := slot{fetchOffset: uint64(p.FetchOffset), answer: &answers[i]}
-			s.pageQuery = pageQuery{offset: s.fetchOffset, maxBytes: min(max(int(p.PartitionMaxBytes), 0), storage.MaxBytes)}
+			s.pageQuery = pageQuery{offset: s.fetchOffset, wantsAll: r.IsolationLevel == readUncommitted, maxBytes: min(max(int(p.PartitionMaxBytes), 0), storage.MaxBytes)}
 			if info, err := lookup.Find(f.Ctx, p.Partition); err != nil {
 				f.fail(&s, err)
 			} else if p.FetchOffset < 0 {
@@ -362,11 +367,11 @@ func memoryFor(size int) int { return 2 * budget.BufferCost(size) }
 func (f *fetchRequest) add(s *slot, p *page) {
 	s.setBounds(p.start, p.highWaterMark)
 	if p.next < p.highWaterMark {
-		f.bounds.put(s.key, logBounds{p.start, p.highWaterMark, f.Began})
+		f.bounds.put(s.boundsKey(), logBounds{p.start, p.highWaterMark, f.Began})
 	}
 	switch {
-	case p.count > 0 && !f.take(s, p):
-	case p.count == 0 || p.next >= p.highWaterMark:
+	case !p.isEmpty() && !f.take(s, p):
+	case p.isEmpty() || p.next >= p.highWaterMark:
 		f.awaitMore(s, p.start)
 	default:
 		f.finishSlot(s) // waiting for min_bytes would only keep the client from the rest

@@ -27,7 +27,8 @@ const (
 // ListOffsets serves versions 1 to 7.
 //
 // Kafka returns a partition's start offset, its high-water mark, or the first record whose timestamp isn't before a given one
-// (KIP-79). Version 7 can also ask for the record with the highest timestamp (KIP-734).
+// (KIP-79). Version 7 can also ask for the record with the highest timestamp (KIP-734). With read_committed, the log
+// ends before the first record of an open transaction, also for those searches.
 //
 // We do the same. We also answer a partition that is named twice, which Kafka refuses, and leader epochs are -1.
 func (h *Handlers) ListOffsets(c *wire.Call, r *kmsg.ListOffsetsRequest, out *kmsg.ListOffsetsResponse) {
@@ -35,6 +36,7 @@ func (h *Handlers) ListOffsets(c *wire.Call, r *kmsg.ListOffsetsRequest, out *km
 	defer cancel()
 	seeking, stop := context.WithTimeout(c.Ctx, seekTimeout)
 	defer stop()
+	wantsAll := r.IsolationLevel == readUncommitted
 	var jobs []func()
 	for _, t := range r.Topics {
 		lookup := cluster.Lookup{Topics: h.Topics, Name: t.Topic}
@@ -57,7 +59,7 @@ func (h *Handlers) ListOffsets(c *wire.Call, r *kmsg.ListOffsetsRequest, out *km
 					ctx = seeking
 				}
 				jobs = append(jobs, func() {
-					answer.ErrorCode = errcode.Of(h.findOffset(ctx, c, info.Key(answer.Partition), millis, answer), kerr.NotLeaderForPartition)
+					answer.ErrorCode = errcode.Of(h.findOffset(ctx, c, info.Key(answer.Partition), millis, wantsAll, answer), kerr.NotLeaderForPartition)
 				})
 			}
 		}
@@ -66,9 +68,17 @@ func (h *Handlers) ListOffsets(c *wire.Call, r *kmsg.ListOffsetsRequest, out *km
 }
 
 // findOffset goes by the times that consumers see. It leaves the answer as it is if no event is that late.
-func (h *Handlers) findOffset(ctx context.Context, c *wire.Call, key topic.Key, millis int64, answer *kmsg.ListOffsetsResponseTopicPartition) error {
+func (h *Handlers) findOffset(ctx context.Context, c *wire.Call, key topic.Key, millis int64, wantsAll bool, answer *kmsg.ListOffsetsResponseTopicPartition) error {
 	if h.Topics.HasNoLeader(key) {
 		return kerr.NotLeaderForPartition
+	}
+	logs := kafkabatch.LogsOf(h.Logs)
+	if millis == latest && !wantsAll {
+		end, err := logs.StableEnd(ctx, key.Topic, key.Partition)
+		if err == nil {
+			answer.Offset = int64(end.Offset)
+		}
+		return err
 	}
 	if millis == latest || millis == earliest {
 		start, end, err := h.Logs.Bounds(ctx, key.Topic, key.Partition)
@@ -85,9 +95,15 @@ func (h *Handlers) findOffset(ctx context.Context, c *wire.Call, key topic.Key, 
 	} else if millis < 0 {
 		return kerr.UnsupportedVersion
 	}
-	found, err := kafkabatch.LogsOf(h.Logs).FindTime(ctx, key.Topic, key.Partition, millis)
-	if err == nil && found != nil {
-		answer.Offset, answer.Timestamp = int64(found.Offset), found.Millis
+	found, err := logs.FindTime(ctx, key.Topic, key.Partition, millis)
+	if err != nil || found == nil {
+		return err
 	}
-	return err
+	if !wantsAll {
+		if end, err := logs.StableEnd(ctx, key.Topic, key.Partition); err != nil || found.Offset >= end.Offset {
+			return err
+		}
+	}
+	answer.Offset, answer.Timestamp = int64(found.Offset), found.Millis
+	return nil
 }

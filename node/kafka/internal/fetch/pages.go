@@ -16,15 +16,20 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
 
-// A page is the result of one read: consecutive records, encoded as Kafka's batches. It has one owner, which recycles its buffer.
+// A page is the result of one read: records in the order of their offsets, encoded as Kafka's batches. It has one owner, which
+// recycles its buffer.
 type page struct {
 	batches []byte
-	count   int
+	// count is the number of records. A page without any can still have a marker.
+	count int
 	// codec is the newest that any of the batches has.
 	codec kafkabatch.Codec
-	// next is the offset after the events. start and highWaterMark are the bounds of the log.
+	// next is the offset after the batches. start and highWaterMark are the bounds of the log, which for a reader of committed
+	// records ends before the first open one.
 	next, start, highWaterMark uint64
 }
+
+func (p *page) isEmpty() bool { return len(p.batches) == 0 }
 
 // A pageQuery says what a reader wants next.
 type pageQuery struct {
@@ -33,8 +38,8 @@ type pageQuery struct {
 	maxBytes int
 	// newestCodec is the last that the reader understands. Batches with a later one are decompressed for it.
 	newestCodec kafkabatch.Codec
-	// isFollowUp is the field of kafkabatch.Reading.
-	isFollowUp bool
+	// isFollowUp and wantsAll are the fields of kafkabatch.Reading. wantsAll stands for the isolation level read_uncommitted.
+	isFollowUp, wantsAll bool
 }
 
 // readPage asks the log for maxBytes, and returns at most limit, but always one batch if there is any.
@@ -42,7 +47,7 @@ func readPage(ctx context.Context, logs *topiclog.Client, q pageQuery, limit int
 	for {
 		events, kept, err := q.fetch(ctx, logs, wait)
 		if err == nil {
-			return encodePage(events, kept, limit), nil
+			return encodePage(events, kept, q.offset, limit), nil
 		}
 		lost, isLost := errors.AsType[*topiclog.LostError](err)
 		if !isLost {
@@ -66,7 +71,7 @@ func readPage(ctx context.Context, logs *topiclog.Client, q pageQuery, limit int
 
 func (q pageQuery) fetch(ctx context.Context, logs *topiclog.Client, wait time.Duration) (topiclog.Page, []kafkabatch.Stored, error) {
 	from := topiclog.Cursor{TopicID: q.key.TopicID, Offset: q.offset}
-	how := kafkabatch.Reading{MaxBytes: q.maxBytes, Wait: wait, KeepsBatches: q.newestCodec != kafkabatch.None, IsFollowUp: q.isFollowUp}
+	how := kafkabatch.Reading{MaxBytes: q.maxBytes, Wait: wait, KeepsBatches: q.newestCodec != kafkabatch.None, IsFollowUp: q.isFollowUp, WantsAll: q.wantsAll}
 	events, kept, err := kafkabatch.LogsOf(logs).Fetch(ctx, q.key.Topic, q.key.Partition, from, how)
 	if !slices.ContainsFunc(kept, func(b kafkabatch.Stored) bool { return b.Codec() > q.newestCodec }) {
 		return events, kept, err
@@ -75,9 +80,12 @@ func (q pageQuery) fetch(ctx context.Context, logs *topiclog.Client, wait time.D
 	return kafkabatch.LogsOf(logs).Fetch(ctx, q.key.Topic, q.key.Partition, from, how)
 }
 
-// encodePage puts events and stored batches together in the order of their offsets.
-func encodePage(from topiclog.Page, kept []kafkabatch.Stored, limit int) *page {
-	p := &page{next: from.Next.Offset, start: from.Start.Offset, highWaterMark: from.End.Offset}
+// encodePage puts events and stored batches together in the order of their offsets. The read has begun at offset.
+//
+// Kafka sends aborted records, and a list by which the client drops them. We leave them out, and clients take the holes for
+// compaction. But a client moves only past what it gets. So if aborted records end the page, a marker stands for the last of them.
+func encodePage(from topiclog.Page, kept []kafkabatch.Stored, offset uint64, limit int) *page {
+	p := &page{next: offset, start: from.Start.Offset, highWaterMark: from.End.Offset}
 	size := 0
 	for _, b := range kept {
 		size += len(b.Batch)
@@ -94,7 +102,10 @@ func encodePage(from topiclog.Page, kept []kafkabatch.Stored, limit int) *page {
 		}
 		events = events[before:]
 	}
-	p.addEvents(events, limit)
+	if p.addEvents(events, limit) && p.next < from.Next.Offset {
+		p.batches = records.AppendMarker(p.batches, from.Next.Offset-1)
+		p.next = from.Next.Offset
+	}
 	return p
 }
 

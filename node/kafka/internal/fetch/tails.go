@@ -44,7 +44,9 @@ type tail struct {
 	key topic.Key
 	// offset is the high-water mark at which the tail waits, and start is the log's start offset.
 	offset, start uint64
-	cancel        context.CancelFunc
+	// wantsAll is the isolation level of its requests. A tail for committed records also waits at an open one, until the ledger wakes it.
+	wantsAll bool
+	cancel   context.CancelFunc
 	// user names the client that has started the tail, for the finding about the limit.
 	user string
 
@@ -58,7 +60,7 @@ type tail struct {
 	page *page
 }
 
-// Tails has all tails of a node. There is at most one for each partition and offset, and each page that one holds is counted
+// Tails has all tails of a node. There is at most one for each partition, offset and isolation level, and each page that one holds is counted
 // in memory. A tail never reports an error. It ends and wakes its requests, whose own reads then find the error.
 type Tails struct {
 	ctx    context.Context
@@ -77,9 +79,9 @@ func NewTails(ctx context.Context, counts *meters.Meters, memory *budget.Pool) *
 	return &Tails{ctx: ctx, meters: counts, memory: memory, byKey: map[topic.Key][]*tail{}}
 }
 
-func (ts *Tails) find(key topic.Key, offset uint64) *tail {
+func (ts *Tails) find(key topic.Key, offset uint64, wantsAll bool) *tail {
 	for _, t := range ts.byKey[key] {
-		if t.offset == offset {
+		if t.offset == offset && t.wantsAll == wantsAll {
 			return t
 		}
 	}
@@ -91,7 +93,7 @@ func (ts *Tails) find(key topic.Key, offset uint64) *tail {
 func (ts *Tails) ensure(s *slot, start uint64, by *wire.Call) bool {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
-	if t := ts.find(s.key, s.offset); t != nil {
+	if t := ts.find(s.key, s.offset, s.wantsAll); t != nil {
 		t.start = max(t.start, start)
 		t.confirmedAt = max(t.confirmedAt, by.Began)
 		return true
@@ -101,7 +103,7 @@ func (ts *Tails) ensure(s *slot, start uint64, by *wire.Call) bool {
 		return false
 	}
 	ctx, cancel := context.WithCancel(ts.ctx)
-	t := &tail{key: s.key, offset: s.offset, start: start, confirmedAt: by.Began, user: by.User(), cancel: cancel, waiters: map[*fetchRequest]struct{}{}}
+	t := &tail{key: s.key, offset: s.offset, wantsAll: s.wantsAll, start: start, confirmedAt: by.Began, user: by.User(), cancel: cancel, waiters: map[*fetchRequest]struct{}{}}
 	ts.byKey[s.key] = append(ts.byKey[s.key], t)
 	ts.count++
 	go ts.run(ctx, t, s.pageQuery)
@@ -117,7 +119,7 @@ func (ts *Tails) ensure(s *slot, start uint64, by *wire.Call) bool {
 func (ts *Tails) join(f *fetchRequest, s *slot) (_ *page, wasAwaited bool) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
-	t := ts.find(s.key, s.offset)
+	t := ts.find(s.key, s.offset, s.wantsAll)
 	awaited := s.tail
 	s.tail = nil
 	switch {
@@ -172,12 +174,12 @@ func (ts *Tails) deliver(t *tail, p *page) bool {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	switch {
-	case ts.find(t.key, t.offset) != t: // it was removed meanwhile
-	case p != nil && p.count == 0 && (t.wasJoined || len(t.waiters) > 0):
+	case ts.find(t.key, t.offset, t.wantsAll) != t: // it was removed meanwhile
+	case p != nil && p.isEmpty() && (t.wasJoined || len(t.waiters) > 0):
 		t.wasJoined = false
 		t.start = p.start
 		return true
-	case p != nil && p.count > 0 && ts.memory.TryTake(cap(p.batches)):
+	case p != nil && !p.isEmpty() && ts.memory.TryTake(cap(p.batches)):
 		t.page = p
 		t.wakeAll()
 		time.AfterFunc(aheadTimeout, func() {

@@ -11,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups/groupspb"
 	"github.com/hupe1980/rivven-cluster/node/kafka/internal/cluster"
 	"github.com/hupe1980/rivven-cluster/node/kafka/internal/errcode"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/pattern"
 	"github.com/hupe1980/rivven-cluster/node/kafka/internal/wire"
 )
 
@@ -83,8 +84,8 @@ func (h *Handlers) checkConsumerHeartbeat(c *wire.Call, r *kmsg.ConsumerGroupHea
 			return err
 		}
 	}
-	if pattern := orEmpty(r.SubscribedTopicRegex); pattern != "" {
-		if _, err := parsePattern(pattern); err != nil {
+	if text := orEmpty(r.SubscribedTopicRegex); text != "" {
+		if _, err := pattern.Parse(text); err != nil {
 			return errcode.Refuse(kerr.InvalidRegularExpression, "%v", err)
 		}
 	}

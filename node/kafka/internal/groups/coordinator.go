@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/hupe1980/rivven-cluster/node/kafka/internal/errcode"
@@ -12,7 +13,7 @@ import (
 // Kafka names the broker that leads the group's partition of __consumer_offsets, and no other broker serves the group.
 //
 // Here any node serves any group, so we pick a live broker by a hash of the group's name. All nodes pick the same one,
-// which ListGroups relies on. Any other type of key, such as a transactional id, is refused.
+// which ListGroups relies on. The same goes for transactional ids and ListTransactions. Any other type of key is refused.
 func (h *Handlers) FindCoordinator(c *wire.Call, r *kmsg.FindCoordinatorRequest, out *kmsg.FindCoordinatorResponse) {
 	for _, key := range r.CoordinatorKeys {
 		out.Coordinators = append(out.Coordinators, h.coordinatorOf(c, key, r.CoordinatorType))
@@ -25,10 +26,17 @@ func (h *Handlers) FindCoordinator(c *wire.Call, r *kmsg.FindCoordinatorRequest,
 }
 
 func (h *Handlers) coordinatorOf(c *wire.Call, key string, keyType int8) kmsg.FindCoordinatorResponseCoordinator {
-	const groupKey = 0
-	err := errcode.ErrTransactions
-	if keyType == groupKey {
+	const groupKey, transactionKey = 0, 1
+	var err error
+	switch {
+	case keyType == groupKey:
 		err = checkDescribeGroup(c, key)
+	case !h.Brokers.Current().HasTransactions:
+		err = errcode.ErrNoTransactions
+	case keyType == transactionKey:
+		err = c.CheckDescribeTransaction(key)
+	default:
+		err = errcode.Refuse(kerr.InvalidRequest, "only groups and transactions have coordinators")
 	}
 	if err != nil {
 		return kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: -1, Port: -1, ErrorCode: errcode.Of(err, nil), ErrorMessage: errcode.Message(err)}

@@ -27,6 +27,7 @@ import (
 // We store all valid offsets of a request in one step, and differ in these points:
 //   - The request's retention time and leader epochs are ignored. An offset is stored with our own epoch, and its topic's id.
 //   - A member of an unknown group gets ILLEGAL_GENERATION in all versions. Kafka says GROUP_ID_NOT_FOUND from version 9 on.
+//   - If the group takes part in transactions, the commit waits for the offsets of those that have committed.
 //   - A member can't overwrite an offset that a restore has made invalid (restores.go).
 //   - While a member of the consumer protocol holds a partition of a deleted topic, a commit of the partition with that
 //     name and number fails as a whole. Kafka stores it for the new topic, whose first records are then skipped.
@@ -146,6 +147,8 @@ type committed struct {
 	offsets map[string]map[int32]*groupspb.Offset
 	// ofOtherTopics has the offsets whose topics are gone, although another may have their name.
 	ofOtherTopics map[topic.Key]*groupspb.Offset
+	// unstable has the partitions for which open transactions have offsets.
+	unstable kafkagroups.Unstable
 	// bytes includes the earlier groups of the request.
 	bytes int
 }
@@ -156,7 +159,8 @@ func newCommitted(earlierBytes int) committed {
 
 // OffsetFetch serves versions 0 to 9. A null list of topics asks for all (KIP-88), and version 8 for several groups (KIP-709).
 //
-// Kafka returns the committed offsets, and -1 for a partition that has none.
+// Kafka returns the committed offsets, and -1 for a partition that has none. From version 7 on, a client can ask for
+// UNSTABLE_OFFSET_COMMIT instead of an offset that an open transaction may still replace (KIP-447).
 //
 // After -1 a consumer jumps to the start or the end, so we say it only if we are sure. We differ in these points:
 //   - If the group can't be reached, we close the connection, because no code makes all clients ask again.
@@ -184,6 +188,9 @@ func (h *Handlers) OffsetFetch(c *wire.Call, r *kmsg.OffsetFetchRequest, out *km
 			// No code makes all clients ask again. After NOT_COORDINATOR, librdkafka keeps its partitions but never reads them.
 			c.CloseConnection()
 			return
+		}
+		if !r.RequireStable {
+			stored.unstable = nil
 		}
 		out.Groups = append(out.Groups, answerOffsets(c, g, &stored, err))
 	}
@@ -232,7 +239,10 @@ func answerOffsets(c *wire.Call, g kmsg.OffsetFetchRequestGroup, stored *committ
 		}
 		for _, number := range t.Partitions {
 			p := kmsg.OffsetFetchResponseGroupTopicPartition{Partition: number, Offset: -1, LeaderEpoch: records.NoEpoch, Metadata: new(""), ErrorCode: code}
-			if o := stored.offsets[t.Topic][number]; o != nil && code == 0 {
+			if code == 0 && stored.unstable.Has(t.Topic, number) {
+				p.ErrorCode = kerr.UnstableOffsetCommit.Code
+			}
+			if o := stored.offsets[t.Topic][number]; o != nil && p.ErrorCode == 0 {
 				p.Offset, p.Metadata = o.Offset, new(string(o.Metadata))
 				o.Metadata = nil // or a small request could repeat a partition, and get a huge answer
 			}
@@ -243,12 +253,12 @@ func answerOffsets(c *wire.Call, g kmsg.OffsetFetchRequestGroup, stored *committ
 	return out
 }
 
-func (h *Handlers) readCommitted(ctx context.Context, c *wire.Call, g kmsg.OffsetFetchRequestGroup, into *committed) error {
+func (h *Handlers) readCommitted(ctx context.Context, c *wire.Call, g kmsg.OffsetFetchRequestGroup, into *committed) (err error) {
 	var names []string
 	for _, t := range g.Topics {
 		names = append(names, t.Topic)
 	}
-	return h.Client.Offsets(ctx, g.Group, names, func(t *groupspb.TopicOffsets) error {
+	into.unstable, err = h.Client.CurrentOffsets(ctx, g.Group, names, func(t *groupspb.TopicOffsets) error {
 		if !maySeeOffsets(c, t.Topic) {
 			return nil
 		}
@@ -272,6 +282,7 @@ func (h *Handlers) readCommitted(ctx context.Context, c *wire.Call, g kmsg.Offse
 		}
 		return c.GrowAnswer(into.bytes)
 	})
+	return err
 }
 
 // checkRestored refuses to tell a consumer an offset with which it would skip events after a restore. The code isn't

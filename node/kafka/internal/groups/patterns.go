@@ -2,58 +2,23 @@ package groups
 
 import (
 	"encoding/hex"
-	"fmt"
 	"iter"
 	"regexp"
-	"regexp/syntax"
 	"slices"
 	"sync"
 
 	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups/groupspb"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/pattern"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
 const (
-	// maxPatternBytes limits the text of a pattern, and maxPatternSteps its size once all counted repetitions are written out.
-	// Go's matcher never backtracks, so a name costs at most its length times those steps.
-	maxPatternBytes, maxPatternSteps = 4096, 2000
 	// maxCachedTopics limits the cache of resolutions, which has a pointer for each topic of each subscription.
 	// A subscription itself counts as cachedEntryTopics.
 	maxCachedTopics, cachedEntryTopics = 1 << 20, 32
 )
-
-// parsePattern checks a client's pattern, which has RE2's syntax, as on Kafka. It returns an expression that matches only whole names.
-func parsePattern(pattern string) (string, error) {
-	if len(pattern) > maxPatternBytes {
-		return "", fmt.Errorf("the pattern has %d bytes, and the limit is %d", len(pattern), maxPatternBytes)
-	}
-	parsed, err := syntax.Parse(pattern, syntax.Perl)
-	if err != nil {
-		return "", err
-	}
-	if steps := stepsOf(parsed); steps > maxPatternSteps {
-		return "", fmt.Errorf("the pattern takes %d steps for each character, and the limit is %d: use fewer alternatives, or * instead of counts", steps, maxPatternSteps)
-	}
-	// The parsed form is wrapped, because the text may end within \Q, which would swallow the closing bracket.
-	return "^(?:" + parsed.String() + ")$", nil
-}
-
-// stepsOf counts the nodes and characters of an expression. The parser has limited the product of nested counts to 1,000.
-func stepsOf(e *syntax.Regexp) int {
-	steps := 1
-	if e.Op == syntax.OpLiteral {
-		steps = len(e.Rune)
-	}
-	for _, inner := range e.Sub {
-		steps += stepsOf(inner)
-	}
-	if e.Op == syntax.OpRepeat {
-		steps *= max(e.Min, e.Max, 1)
-	}
-	return steps
-}
 
 // topicSource is a copy of the metadata.
 type topicSource interface {
@@ -137,15 +102,15 @@ func topicOf(t *metadata.Topic) *groupspb.Topic {
 func isSameTopic(a, b *groupspb.Topic) bool { return a.Id == b.Id && a.Partitions == b.Partitions }
 
 func matchTopics(s *groupspb.Subscription, topics []*groupspb.Topic) (matched []*groupspb.Topic) {
-	var pattern *regexp.Regexp // it stays nil for a stored pattern that this version would refuse
-	if whole, err := parsePattern(s.Pattern); err == nil {
-		pattern, _ = regexp.Compile(whole)
+	var expression *regexp.Regexp // it stays nil for a stored pattern that this version would refuse
+	if whole, err := pattern.Parse(s.Pattern); err == nil {
+		expression, _ = regexp.Compile(whole)
 	}
 	for _, t := range topics {
 		if !access.Role(s.Role).MayConsume(t.Name) {
 			continue
 		}
-		if _, isNamed := slices.BinarySearch(s.Names, t.Name); isNamed || pattern != nil && pattern.MatchString(t.Name) {
+		if _, isNamed := slices.BinarySearch(s.Names, t.Name); isNamed || expression != nil && expression.MatchString(t.Name) {
 			matched = append(matched, t)
 		}
 	}

@@ -3,7 +3,6 @@ package groups
 import (
 	"fmt"
 	"iter"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -72,41 +71,6 @@ func TestPatternIsMatchedAgainOnlyWhenTheTopicsChange(t *testing.T) {
 	if fewer := r.resolve(s, 4, state[1:]); len(fewer.Topics) != 4999 {
 		t.Errorf("%d topics are left", len(fewer.Topics))
 	}
-}
-
-func TestPatternsHaveLimits(t *testing.T) {
-	for pattern, want := range map[string]string{
-		strings.Repeat("(?:)", 1025): "4100 bytes",
-		"(a?b?){1000}":               "steps",
-		"a)(b":                       "unexpected )",
-		"\xff":                       "UTF-8",
-		`[a-z.]{1,249}`:              "<nil>",
-	} {
-		if _, err := parsePattern(pattern); !strings.Contains(fmt.Sprint(err), want) {
-			t.Errorf("%.20q gives %v, want %q", pattern, err, want)
-		}
-	}
-}
-
-func FuzzPattern(f *testing.F) {
-	for _, pattern := range []string{"orders", "o|orders", `\Qorders`, "(?i)ORD.*", "(?m)^ord$.*"} {
-		f.Add(pattern, "orders")
-	}
-	f.Fuzz(func(t *testing.T, pattern, name string) {
-		whole, err := parsePattern(pattern)
-		if err != nil {
-			return
-		}
-		anchored, err := regexp.Compile(whole)
-		if err != nil { // it is nested too deeply, and so covers no topic
-			return
-		}
-		plain := regexp.MustCompile(pattern)
-		plain.Longest()
-		if want := slices.Equal(plain.FindStringIndex(name), []int{0, len(name)}); anchored.MatchString(name) != want {
-			t.Errorf("%q matches all of %q: %v, but %q disagrees", pattern, name, want, whole)
-		}
-	})
 }
 
 func BenchmarkPatternOver5000Topics(b *testing.B) {

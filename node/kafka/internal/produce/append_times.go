@@ -35,7 +35,7 @@ func (p *produceRequest) readAppendTime(a *pendingAppend, deadline time.Time) in
 	case <-ctx.Done():
 		return records.NoTimestamp
 	}
-	found, err := p.Logs.Fetch(ctx, a.key.Topic, a.key.Partition, topiclog.Cursor{TopicID: a.key.TopicID, Offset: a.offset}, 1, 0)
+	found, err := a.readStored(ctx, p.Logs, topiclog.Cursor{TopicID: a.key.TopicID, Offset: a.offset}, 1)
 	if err != nil || len(found.Events) == 0 {
 		return records.NoTimestamp
 	}

@@ -62,6 +62,8 @@ type pendingAppend struct {
 	writer, epoch       uint64
 	baseSequence, count uint64
 	checksum            int32
+	// transaction is the number of the batch's transaction, or 0. Such a batch is idempotent, so it is never merged or split.
+	transaction uint64
 	// finalGap is set if the producer has shown that it won't send the batch's predecessor (stranded.go).
 	finalGap gap
 	// strandedSince is when the predecessor first looked lost, by the server's clock, or 0.
@@ -258,7 +260,13 @@ func (a *pendingAppend) store(ctx context.Context, logs *topiclog.Client, stamp 
 		at, err := a.appendLarge(ctx, logs)
 		return at, false, err
 	}
-	return kafkabatch.LogsOf(logs).Append(ctx, a.key.Topic, a.key.Partition, stamp, 0, a.records, a.kept)
+	return kafkabatch.LogsOf(logs).Append(ctx, a.key.Topic, a.key.Partition, stamp, a.transaction, a.records, a.kept)
+}
+
+// readStored returns a page of the append's log, with the records of all transactions.
+func (a *pendingAppend) readStored(ctx context.Context, logs *topiclog.Client, from topiclog.Cursor, maxBytes int) (topiclog.Page, error) {
+	page, _, err := kafkabatch.LogsOf(logs).Fetch(ctx, a.key.Topic, a.key.Partition, from, kafkabatch.Reading{MaxBytes: maxBytes, WantsAll: true})
+	return page, err
 }
 
 // appendIdempotent stores the batch of an idempotent producer. recent is any earlier stamp in the partition, or zero.
@@ -280,7 +288,7 @@ func (a *pendingAppend) appendIdempotent(ctx context.Context, h *Handlers, recen
 		at, isRepeat, err = a.store(ctx, h.Logs, &stamp)
 	}
 	if isRepeat {
-		at, err = a.resolveRepeat(ctx, h, at)
+		at, err = a.resolveRepeat(ctx, h, stamp, at)
 	}
 	return at, stamp, err
 }

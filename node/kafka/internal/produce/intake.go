@@ -197,7 +197,7 @@ func (in *intake) keptForm(plain []byte, u *records.Unpacker, s records.Summary)
 	header.MaxTimestamp = s.Latest // some clients leave that to the broker
 	switch wanted := in.topic.Codec; {
 	case wanted != kafkabatch.None && wanted != in.codec():
-		header.Attributes = int16(wanted)
+		header.Attributes = header.Attributes&records.TransactionalFlag | int16(wanted)
 		header.Records, err = u.Compress(wanted, plain)
 		kept = records.SealBatch(&header)
 	case in.codec() != kafkabatch.None && !u.IsPortable(in.codec(), header.Records, len(plain)):

@@ -4,8 +4,6 @@ package produce
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
-	"encoding/binary"
 	"errors"
 	"strconv"
 	"time"
@@ -16,6 +14,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/kafkasettings"
+	"github.com/hupe1980/rivven-cluster/internal/ledger"
 	"github.com/hupe1980/rivven-cluster/node/kafka/internal/budget"
 	"github.com/hupe1980/rivven-cluster/node/kafka/internal/clock"
 	"github.com/hupe1980/rivven-cluster/node/kafka/internal/cluster"
@@ -43,30 +42,13 @@ type Handlers struct {
 	Brokers *cluster.Brokers
 	Topics  *cluster.Topics
 	Logs    *topiclog.Client
+	Ledger  ledger.Client
 	Meters  *meters.Meters
 	// Batches is the memory for batches whose appends haven't ended.
 	Batches   *budget.Pool
 	Unpackers records.Unpackers
 	// Readers has an element for each read of a log that runs on this node. Fetch shares it.
 	Readers chan struct{}
-}
-
-// InitProducerID serves versions 0 to 5 (KIP-98).
-//
-// Kafka gives an idempotent producer the next id from a counter, with epoch 0. It does so even if the request names an earlier id.
-//
-// We draw the id at random, because a counter would repeat itself after a restore. A transactional id is refused.
-func (h *Handlers) InitProducerID(c *wire.Call, r *kmsg.InitProducerIDRequest, out *kmsg.InitProducerIDResponse) {
-	switch {
-	case r.TransactionalID != nil:
-		out.ErrorCode = errcode.Of(errcode.ErrTransactions, nil)
-	case c.Principal.Role == "":
-		out.ErrorCode = errcode.Of(c.Forbid(kerr.ClusterAuthorizationFailed, ""), nil)
-	default:
-		var id [8]byte
-		_, _ = rand.Read(id[:]) // it never fails
-		out.ProducerID = int64(binary.BigEndian.Uint64(id[:]) >> 1)
-	}
 }
 
 // produceRequest is one Produce request. It is read from the connection one batch at a time, and each batch is on its way to the
@@ -81,6 +63,8 @@ type produceRequest struct {
 	refusal error
 	// entriesLeft is the number of topics and partitions for whose answers memory is claimed.
 	entries, entriesLeft int
+	// transaction is nil unless the request has a transactional id.
+	transaction *transaction
 
 	response *kmsg.ProduceResponse
 	receipts []receipt
@@ -107,7 +91,8 @@ type receipt struct {
 //   - A batch whose predecessor is missing first gets NOT_ENOUGH_REPLICAS, even if its producer is unknown (stranded.go).
 //   - A repeat is compared with the stored records (repeats.go).
 //   - A batch may have about 4 MiB as it is sent, and 16 MiB without compression (large.go).
-//   - Transactions and the formats from before Kafka 0.11 are refused, and the response doesn't name the log's start offset.
+//   - The batches of a transaction get its number from the ledger (transactions.go).
+//   - The formats from before Kafka 0.11 are refused, and the response doesn't name the log's start offset.
 func (h *Handlers) NewReader() wire.StreamReader {
 	ofConnection := &pipeline{}
 	return func(c *wire.Call, f *wire.Frame) (func() kmsg.Response, error) {
@@ -123,6 +108,9 @@ func (p *produceRequest) read(f *wire.Frame) (answer func() kmsg.Response, _ err
 	p.readOptions(f)
 
 	topics := p.count(f)
+	if p.transaction != nil && topics > 1 {
+		p.transaction.ahead = peekTopics(f.Peek(), p.response.IsFlexible())
+	}
 	p.response.Topics = make([]kmsg.ProduceResponseTopic, topics)
 	for i := 0; i < topics && f.Err == nil; i++ {
 		t := &p.response.Topics[i]
@@ -148,17 +136,23 @@ func (p *produceRequest) shrink(buffer int) {
 }
 
 func (p *produceRequest) readOptions(f *wire.Frame) {
-	isTransactional := p.Version >= 3 && f.String() != ""
+	if p.Version >= 3 {
+		if id := f.StringUpTo(ledger.MaxIDBytes + 1); id != "" {
+			p.transaction = &transaction{id: id}
+		}
+	}
 	p.acks = f.Int16()
 	// The answer should come before the client gives up, because it would then repeat the request on another connection.
 	p.timeout = min(max(time.Duration(f.Int32())*time.Millisecond/10*9, minProduceTimeout), maxProduceTimeout)
 	switch {
-	case isTransactional:
-		p.refusal = errcode.ErrTransactions
+	case p.transaction != nil && !p.Brokers.Current().HasTransactions:
+		p.refusal = errcode.ErrNoTransactions
 	case p.acks < -1 || p.acks > 1:
 		p.refusal = errcode.Refuse(kerr.InvalidRequiredAcks, "acks is %d, want -1, 0 or 1", p.acks)
 	case p.acks != 0 && p.IsRedirecting(): // without an answer, the client wouldn't know that it has to try again
 		p.refusal = errcode.ErrRedirected
+	case p.transaction != nil && f.Err == nil:
+		p.refusal = p.CheckTransactionalID(p.transaction.id)
 	}
 }
 
@@ -203,7 +197,7 @@ func (p *produceRequest) readPartition(f *wire.Frame, lookup *cluster.Lookup, an
 	a := p.readBatch(f, info, answer.Partition, size)
 	ctx := p.Lifetime
 	if p.acks != 0 { // otherwise the client has neither given up nor repeated the batch
-		f.Fail(p.CheckFresh(a.isIdempotent))
+		f.Fail(p.CheckFresh(p.isSafeWhenLate(a)))
 		ctx = p.Awake
 	}
 	a.err = cmp.Or(f.Err, a.err) // submit gives the memory back
@@ -252,6 +246,9 @@ func (p *produceRequest) fill(a *pendingAppend, t *cluster.Topic, raw []byte) er
 	}
 	if state := p.Topics.OutageOf(a.key); state != "" && p.Batches.IsHalfFull() { // its batches may keep their memory for long
 		return errcode.Refuse(kerr.NotEnoughReplicas, "the partition is %s", state)
+	}
+	if err := p.number(a, t, &b, raw); err != nil {
+		return err
 	}
 	return (&intake{Handlers: p.Handlers, ctx: p.Ctx, append: a, topic: t, header: &b, raw: raw}).run()
 }

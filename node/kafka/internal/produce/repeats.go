@@ -6,27 +6,74 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/cespare/xxhash/v2"
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/cluster"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/errcode"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
 
 // The log recognizes a repeat by its sequences alone, as Kafka does. But kafkajs gives the sequences of a failed send to
 // whatever it sends next, even if that send was stored. Kafka then acknowledges records that it doesn't have.
+//
+// In a transaction, equal records aren't enough. Clients from before KIP-890 keep their epoch and their sequences from one
+// transaction to the next. Say that the log has a batch of transaction 7, which has ended, and the same batch arrives in 8:
+//
+//   - kafkajs may have given up its send, aborted 7, and sent the records again. If we acknowledged the stored copy, it would
+//     commit 8 without them.
+//   - It may be a late copy of the first request. If we stored it, 8 would commit records twice, or records that were aborted.
+//
+// Nobody waits for the answer to a late copy. So the batch first gets an error that clients retry, and is stored only if it comes
+// again on the same connection.
+
+var errReusedSequences = errcode.Refuse(kerr.NotEnoughReplicas, "the log has another batch with these sequences: send this one again")
 
 // resolveRepeat returns where the records of a batch are, once the log has found its stamp at a cursor. If other records are
-// there, it stores the batch without a stamp. Refusing it could stall the producer, whose next batch gets the same sequences.
-func (a *pendingAppend) resolveRepeat(ctx context.Context, h *Handlers, at topiclog.Cursor) (topiclog.Cursor, error) {
+// there, it stores the batch nevertheless. Refusing it for good could stall the producer, whose next batch gets the same sequences.
+func (a *pendingAppend) resolveRepeat(ctx context.Context, h *Handlers, stamp topiclog.Stamp, at topiclog.Cursor) (topiclog.Cursor, error) {
 	isOther, err := a.differsFromLog(ctx, h, at)
-	if err != nil {
+	switch {
+	case err != nil:
 		return at, fmt.Errorf("%w: the log has a batch with these sequences, but can't show it: %s", partition.ErrUnknownOutcome, err.Error())
-	}
-	if !isOther {
+	case !isOther:
 		return at, nil
+	case a.transaction != 0 && a.finalGap != reusedSequences:
+		return at, errReusedSequences
 	}
-	h.Meters.ReusedSequences.Add(1)
-	at, _, err = a.store(ctx, h.Logs, nil)
+	var substitute *topiclog.Stamp
+	if a.transaction != 0 {
+		if substitute, err = a.substituteStamp(ctx, h, stamp); err != nil {
+			return at, err
+		}
+	}
+	at, isRepeat, err := a.store(ctx, h.Logs, substitute)
+	if !isRepeat {
+		h.Meters.ReusedSequences.Add(1)
+	}
 	return at, err
+}
+
+// substituteStamp returns the stamp for a transactional batch whose own is taken. Its writer is a hash of that stamp, the
+// transaction and the records, so the log still recognizes a repeat of just this batch.
+func (a *pendingAppend) substituteStamp(ctx context.Context, h *Handlers, taken topiclog.Stamp) (*topiclog.Stamp, error) {
+	plain, err := a.plainRecords(ctx, h)
+	if err != nil {
+		return nil, err
+	}
+	writer := cluster.HashPair(cluster.HashPair(taken.Writer, taken.Sequence), a.transaction)
+	add := func(key, value []byte) {
+		writer = cluster.HashPair(writer, cluster.HashPair(xxhash.Sum64(key), xxhash.Sum64(value)))
+	}
+	for r := kafkabatch.NewReader(plain); r.Next(); {
+		add(r.Key, r.Value)
+		for range r.Headers {
+			add(r.NextHeader())
+		}
+	}
+	return &topiclog.Stamp{Writer: writer, First: taken.First, Sequence: taken.Sequence}, nil
 }
 
 // differsFromLog compares the batch with the records from a cursor on, as far as the log still has them.
@@ -37,13 +84,19 @@ func (a *pendingAppend) differsFromLog(ctx context.Context, h *Handlers, at topi
 	case <-ctx.Done():
 		return false, ctx.Err()
 	}
+	if a.transaction != 0 { // the cleaner spares open records, so one that is gone belonged to another transaction
+		stored, err := kafkabatch.LogsOf(h.Logs).TransactionAt(ctx, a.key.Topic, a.key.Partition, topiclog.Cursor{TopicID: at.TopicID, Offset: at.Offset})
+		if err != nil || stored != a.transaction {
+			return true, err
+		}
+	}
 	plain, err := a.plainRecords(ctx, h)
 	if err != nil {
 		return false, err
 	}
 	sent, nextSent := kafkabatch.NewReader(plain), at.Offset
 	for next := at.Offset; next < at.Offset+a.count; {
-		page, err := h.Logs.Fetch(ctx, a.key.Topic, a.key.Partition, topiclog.Cursor{TopicID: at.TopicID, Offset: next}, a.size, 0)
+		page, err := a.readStored(ctx, h.Logs, topiclog.Cursor{TopicID: at.TopicID, Offset: next}, a.size)
 		if _, isRemoved := errors.AsType[*topiclog.LostError](err); isRemoved {
 			return false, nil
 		}

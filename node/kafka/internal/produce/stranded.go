@@ -48,6 +48,9 @@ const (
 	unknownProducer
 	// lostBatches means that the log knows an older sequence. Once that is final, the client is told, as by Kafka.
 	lostBatches
+	// reusedSequences is no gap, but is settled in the same way. The log has another batch with the sequences of a transactional
+	// one, which is stored if its client comes again (repeats.go).
+	reusedSequences
 )
 
 // gapOf returns the gap for which the leader has refused a stamp. A batch that overlaps the log's sequences has none. Nor has
@@ -57,6 +60,8 @@ func gapOf(stamp topiclog.Stamp, err error) gap {
 	switch {
 	case errors.Is(err, partition.ErrUnknownOutcome):
 		return noGap
+	case errors.Is(err, errReusedSequences):
+		return reusedSequences
 	case errors.Is(err, topiclog.ErrUnknownWriter):
 		return unknownProducer
 	case errors.Is(err, topiclog.ErrOutOfSequence) && knowsProducer && refused.Last+1 < stamp.First:
@@ -139,7 +144,14 @@ func (sb strandedBatches) judgeRetry(a *pendingAppend, at partitionStatus) {
 	delete(sb, key)
 	hasSameBytes := a.checksum == old.checksum
 	isInSync := old.wasInSync && at.isInSync
-	if !isStranded || a.epoch != old.epoch || a.baseSequence != old.baseSequence || !hasSameBytes && !isInSync {
+	if !isStranded || a.epoch != old.epoch || a.baseSequence != old.baseSequence {
+		return
+	}
+	if old.gap == reusedSequences { // that needs no signs, because it only asks whether the client is still there
+		a.finalGap = reusedSequences
+		return
+	}
+	if !hasSameBytes && !isInSync {
 		return
 	}
 	a.strandedSince = old.since

@@ -41,6 +41,8 @@ const (
 	maxHeaders = MaxPlainBytes / 2
 	// maxCompactedBytes keeps a record with its time within the limit of a compacted log.
 	maxCompactedBytes = MaxPlainBytes - 256 - binary.MaxVarintLen64
+	// numberBytes is what the number of its transaction adds to an event.
+	numberBytes = 8
 	// RecordCost and HeaderCost are the sizes of a topiclog.Record and a topiclog.Header.
 	RecordCost, HeaderCost = 104, 40
 )
@@ -54,7 +56,7 @@ var (
 	errBadRecords     = errcode.Refuse(kerr.InvalidRecord, "the records of the batch are malformed")
 	errPlainTopic     = errcode.Refuse(kerr.InvalidRecord, "the topic stores no keys, headers or null values, because it was created without %s=true", RecordsSetting)
 	errNoKey          = errcode.Refuse(kerr.InvalidRecord, "the topic is compacted, so each record needs a key")
-	errRecordTooLarge = errcode.Refuse(kerr.MessageTooLarge, "a record of a compacted topic may have %d bytes", maxCompactedBytes)
+	errRecordTooLarge = errcode.Refuse(kerr.MessageTooLarge, "a record of a compacted topic may have %d bytes, and %d fewer in a transaction", maxCompactedBytes, numberBytes)
 )
 
 // ParseBatch checks all but the records. They share the memory of raw.
@@ -68,8 +70,8 @@ func ParseBatch(raw []byte) (b kmsg.RecordBatch, _ error) {
 		return kmsg.RecordBatch{}, errcode.Refuse(kerr.CorruptMessage, "the checksum of the batch is wrong")
 	case b.Attributes&controlFlag != 0:
 		return b, errcode.Refuse(kerr.InvalidRecord, "a client can't write control records")
-	case b.Attributes&TransactionalFlag != 0:
-		return b, errcode.ErrTransactions
+	case b.Attributes&TransactionalFlag != 0 && b.ProducerID < 0:
+		return b, errcode.Refuse(kerr.InvalidRecord, "a transactional batch needs the id of its producer")
 	case b.NumRecords > MaxLargeBytes:
 		return b, ErrBatchTooLarge
 	case b.NumRecords < 1, b.ProducerID >= 0 && (b.FirstSequence < 0 || b.ProducerEpoch < 0):
@@ -86,12 +88,16 @@ type Summary struct {
 	// The records count their times from FirstTime, and latest is the highest. With dropsTimes they get the leader's time instead.
 	FirstTime, Latest int64
 	dropsTimes        bool
+	// addedBytes is numberBytes for the records of a transaction, and otherwise 0.
+	addedBytes int
 	// IsRegular means that a consumer would find the same offsets and times in the batch as in its events.
 	IsRegular bool
 }
 
 // Emptied returns the summary of none of the records, to which those of a part can be added.
-func (s Summary) Emptied() Summary { return Summary{FirstTime: s.FirstTime, dropsTimes: s.dropsTimes} }
+func (s Summary) Emptied() Summary {
+	return Summary{FirstTime: s.FirstTime, dropsTimes: s.dropsTimes, addedBytes: s.addedBytes}
+}
 
 // With adds a reader's present record.
 func (s Summary) With(r *kafkabatch.Reader) Summary {
@@ -100,7 +106,7 @@ func (s Summary) With(r *kafkabatch.Reader) Summary {
 	s.Latest = max(s.Latest, millis)
 	s.Count++
 	s.headers += r.Headers
-	s.EventBytes += kbin.VarlongLen(millis) + r.ContentBytes // an event has a byte of flags, but no length for its value
+	s.EventBytes += s.addedBytes + kbin.VarlongLen(millis) + r.ContentBytes // an event has a byte of flags, but no length for its value
 	return s
 }
 
@@ -110,7 +116,10 @@ func (s Summary) DecodingCost() int { return s.EventBytes + s.Count*RecordCost +
 // Check reads the uncompressed records of a batch. It allocates nothing.
 func Check(b *kmsg.RecordBatch, plain []byte, t *Rules) (Summary, error) {
 	s := Summary{FirstTime: b.FirstTimestamp, dropsTimes: t.Times.UsesAppendTime}
-	s.IsRegular = !s.dropsTimes && b.Attributes&^CodecMask == 0 && b.LastOffsetDelta == b.NumRecords-1
+	s.IsRegular = !s.dropsTimes && b.Attributes&^(CodecMask|TransactionalFlag) == 0 && b.LastOffsetDelta == b.NumRecords-1
+	if b.Attributes&TransactionalFlag != 0 {
+		s.addedBytes = numberBytes
+	}
 	r, now := kafkabatch.NewReader(plain), time.Now().UnixMilli()
 	for r.Next() {
 		if !t.HasRecords && (r.Key != nil || r.Value == nil || r.Headers > 0) {
@@ -125,7 +134,7 @@ func Check(b *kmsg.RecordBatch, plain []byte, t *Rules) (Summary, error) {
 		if t.maxUnpackedRecord > 0 && r.ContentBytes > t.maxUnpackedRecord && b.Attributes&CodecMask != 0 {
 			return s, errcode.Refuse(kerr.InvalidRecord, "a record has %d bytes before compression, and the topic's %s is %d", r.ContentBytes, maxUnpackedSetting, t.maxUnpackedRecord)
 		}
-		if t.IsCompacted && r.ContentBytes > maxCompactedBytes {
+		if t.IsCompacted && s.addedBytes+r.ContentBytes > maxCompactedBytes {
 			return s, errRecordTooLarge
 		}
 		if err := t.Times.check(s.FirstTime+r.TimeDelta, now); err != nil {

@@ -47,7 +47,7 @@ func TestBadBatches(t *testing.T) {
 		"two batches":       {bytes.Repeat(good, 2), kerr.InvalidRecord},
 		"damaged":           {append(bytes.Clone(good[:len(good)-1]), 9), kerr.CorruptMessage},
 		"old":               {kafkatest.Batch(func(b *kmsg.RecordBatch) { b.Magic = 1 }, "a"), kerr.UnsupportedForMessageFormat},
-		"transactional":     {kafkatest.Batch(func(b *kmsg.RecordBatch) { b.Attributes = records.TransactionalFlag }, "a"), kerr.TransactionalIDAuthorizationFailed},
+		"no producer":       {kafkatest.Batch(func(b *kmsg.RecordBatch) { b.Attributes = records.TransactionalFlag }, "a"), kerr.InvalidRecord},
 		"too few records":   {kafkatest.Batch(func(b *kmsg.RecordBatch) { b.NumRecords = 2 }, "a"), kerr.InvalidRecord},
 		"too many records":  {kafkatest.Batch(func(b *kmsg.RecordBatch) { b.NumRecords = 1 }, "a", "b"), kerr.InvalidRecord},
 		"a billion records": {kafkatest.Batch(func(b *kmsg.RecordBatch) { b.NumRecords = 1e9 }, "a"), kerr.MessageTooLarge},

@@ -108,7 +108,7 @@ func (u *Unpacker) CompressBatches(codec kafkabatch.Codec, batches []byte) (pack
 		if raw, batches, err = kafkabatch.Cut(batches); err == nil {
 			err = b.ReadFrom(raw)
 		}
-		if err == nil {
+		if err == nil && b.Attributes&controlFlag == 0 { // some clients read control records only without compression
 			b.Attributes |= int16(codec)
 			b.Records, err = u.Compress(codec, b.Records)
 		}

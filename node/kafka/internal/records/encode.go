@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"math"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -101,4 +102,17 @@ func AppendBatch(out []byte, events []topiclog.Event) []byte {
 	b.AppendTo(out[:begin]) // fills the room that was left for it
 	binary.BigEndian.PutUint32(out[begin+checksumEnd-4:], crc32.Checksum(out[begin+checksumEnd:], castagnoli))
 	return out
+}
+
+// AppendMarker encodes a control batch that takes one offset, and ends a transaction which has no records. Consumers show
+// nothing of it, and go on after it.
+func AppendMarker(out []byte, offset uint64) []byte {
+	// The key has a version and the type ABORT, and the value a version and the coordinator's epoch. All of them are 0.
+	marker := topiclog.Event{Offset: offset, Key: make([]byte, 2+2), Data: make([]byte, 2+4), ProducedAt: time.UnixMilli(NoTimestamp)}
+	var b kmsg.RecordBatch
+	_ = b.ReadFrom(AppendBatch(nil, []topiclog.Event{marker})) // it has just been encoded
+	b.Attributes, b.ProducerID, b.ProducerEpoch = TransactionalFlag|controlFlag, 0, 0
+	sealed := SealBatch(&b)
+	defer budget.Recycle(sealed)
+	return append(out, sealed...)
 }

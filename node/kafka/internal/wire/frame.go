@@ -156,16 +156,25 @@ func (f *Frame) Bytes(size int) []byte {
 }
 
 // String returns "" for null, and cuts what is longer than maxNameBytes.
-func (f *Frame) String() string {
+func (f *Frame) String() string { return f.StringUpTo(maxNameBytes) }
+
+// StringUpTo returns "" for null, and cuts what is longer than limit.
+func (f *Frame) StringUpTo(limit int) string {
 	var size int
 	if f.isFlexible {
 		size = f.Length()
 	} else {
 		size = max(int(f.Int16()), 0)
 	}
-	text := f.Bytes(min(size, maxNameBytes))
+	text := f.Bytes(min(size, limit))
 	f.Skip(size - len(text))
 	return string(text)
+}
+
+// Peek returns as much of the rest of the request as is in the connection's buffer. It is valid until the next read.
+func (f *Frame) Peek() []byte {
+	buffered, _ := f.conn.in.Peek(max(min(f.Left, f.conn.in.Buffered()), 0)) // it never has to read
+	return buffered
 }
 
 // Skip drops bytes without using memory for them.

@@ -100,7 +100,7 @@ func (c *Call) read(f *Frame) (answer func() kmsg.Response, _ error) {
 		c.decode(f, request)
 	}
 	c.noteOpening()
-	if !c.route.ChangesNothing {
+	if c.route.mayChange(request) {
 		f.Fail(c.CheckFresh(false))
 	}
 	if f.Err != nil {

@@ -4,8 +4,10 @@ import (
 	"math"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/meters"
 )
 
 // A Route serves one request of the protocol in a range of versions.
@@ -15,6 +17,8 @@ type Route struct {
 	Handler                Handler
 	// ChangesNothing means that the request is served even if it may have waited through a pause of the process (pauses.go).
 	ChangesNothing bool
+	// IsHarmless is optional, and says the same of single requests.
+	IsHarmless func(kmsg.Request) bool
 	// MayWait means that the handler waits for something that may never happen, such as new records. The server ends
 	// the call's context when the node drains, or when others need the request's memory.
 	MayWait bool
@@ -22,6 +26,11 @@ type Route struct {
 	// firstFlexible is the first version whose headers have tagged fields.
 	firstFlexible int16
 	requests      actors.Counter
+}
+
+// mayChange reports whether a request must be dropped after a pause.
+func (r *Route) mayChange(request kmsg.Request) bool {
+	return !r.ChangesNothing && (r.IsHarmless == nil || !r.IsHarmless(request))
 }
 
 // A Handler answers one sort of request. It may block, and must check the client's role itself.
@@ -36,6 +45,19 @@ type Handler struct {
 //go:noinline
 func Decoded[In kmsg.Request, Out kmsg.Response](handle func(*Call, In, Out)) Handler {
 	return Handler{handle: func(c *Call, in kmsg.Request, out kmsg.Response) { handle(c, in.(In), out.(Out)) }}
+}
+
+// If returns a decoded handler that serves requests only while a condition holds. Otherwise it ends their connections, as a node
+// does that doesn't know them.
+func (h Handler) If(isOffered func() bool) Handler {
+	return Handler{handle: func(c *Call, in kmsg.Request, out kmsg.Response) {
+		if isOffered() {
+			h.handle(c, in, out)
+			return
+		}
+		c.server.Meters.Refused(meters.Unsupported, zap.String("remote", c.Remote()), zap.String("request", c.route.Key.Name()))
+		c.CloseConnection()
+	}}
 }
 
 // A StreamReader reads the body of a request from the connection itself. It returns the function that waits for the

@@ -1,0 +1,60 @@
+package wire
+
+import (
+	"errors"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"go.uber.org/zap"
+
+	"github.com/hupe1980/rivven-cluster/internal/ledger"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/errcode"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/meters"
+)
+
+// A token's prefixes for groups also cover its transactional ids, because apps such as Kafka Streams begin both with their name.
+
+var (
+	errInvalidID  = errcode.Refuse(kerr.InvalidRequest, "a transactional id has 1 to %d bytes of UTF-8", ledger.MaxIDBytes)
+	errReservedID = errcode.Refuse(kerr.TransactionalIDAuthorizationFailed, "transactional ids that begin with %q belong to the cluster's own consumers", ledger.ReservedPrefix)
+)
+
+// IsValidTransactionalID reports whether the ledger can have an id.
+func IsValidTransactionalID(id string) bool {
+	return id != "" && len(id) <= ledger.MaxIDBytes && utf8.ValidString(id)
+}
+
+// CheckTransactionalID refuses a client that may not produce with an id.
+func (c *Call) CheckTransactionalID(id string) error {
+	switch {
+	case !c.Principal.Role.MayUseGroup(id):
+		return c.Forbid(kerr.TransactionalIDAuthorizationFailed, id)
+	case !IsValidTransactionalID(id):
+		return errInvalidID
+	case strings.HasPrefix(id, ledger.ReservedPrefix):
+		return errReservedID
+	}
+	return nil
+}
+
+// MayDescribeTransaction reports whether the client may find an id's coordinator, and see its transaction.
+func (c *Call) MayDescribeTransaction(id string) bool { return c.MayDescribeGroup(id) }
+
+// CheckDescribeTransaction refuses a client that may not do that, and audits the refusal.
+func (c *Call) CheckDescribeTransaction(id string) error {
+	if !c.MayDescribeTransaction(id) {
+		return c.Forbid(kerr.TransactionalIDAuthorizationFailed, id)
+	}
+	return nil
+}
+
+// FromLedger is [errcode.FromLedger] for this request. It logs a limit that was reached, because most answers have no room for a text.
+func (c *Call) FromLedger(err error) error {
+	if refusal, ok := errors.AsType[ledger.Refusal](err); ok {
+		if refusal == ledger.TooManyIDs || refusal == ledger.TooManyOpen || refusal == ledger.TooLarge || refusal == ledger.ReceiverFull {
+			c.server.Meters.Refused(meters.TooLarge, zap.String("remote", c.Remote()), zap.String("request", c.route.Key.Name()), zap.Error(err))
+		}
+	}
+	return errcode.FromLedger(err, c.route.Key, c.Version)
+}
