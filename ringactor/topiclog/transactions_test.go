@@ -231,3 +231,18 @@ func TestLostRecordsStayUntilAnOperatorDecides(t *testing.T) {
 		})
 	}
 }
+
+func TestOwnStorageKeepsTheNumbers(t *testing.T) {
+	await.Medium(t)
+	simulate(t, testkit.Scenario{}, func(c *cluster) {
+		c.create("own", withRecords("true"))
+		w := c.newWriter(c.Node(1), "w")
+		for _, text := range []string{"aborted=1", "committed=1"} {
+			c.must(w.tryWrite(c.ctx, "own", text))
+			c.must(w.tryEnd(c.ctx, text == "committed=1"))
+		}
+		c.crash(c.Nodes()...)
+		c.restart(c.Nodes()...)
+		c.expect(c.Node(2), "own", fromStart, "committed=1")
+	})
+}

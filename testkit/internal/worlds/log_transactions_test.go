@@ -54,10 +54,11 @@ func TestLogTransactions(t *testing.T) {
 	await.Medium(t)
 	var k *bookkeeping
 	disk := func(h topic.Host) storage.Disk { return k.Node(int(h.Node)).AppDisk() }
-	kinds := func(int) []ringactor.Kind {
+	kinds := func(id int) []ringactor.Kind {
+		lag := consumer.CommitEvery(time.Duration(id-1) * time.Second) // then only the ledger knows how far the consumer has come
 		copier := consumer.New("copier", entriesTopic, func(ctx context.Context, _ ringactor.Node, page topiclog.Page) error {
 			return k.copyPage(ctx, page)
-		}, consumer.ExactlyOnce(), consumer.Timeout(5*time.Second))
+		}, consumer.ExactlyOnce(), consumer.Timeout(5*time.Second), lag)
 		return []ringactor.Kind{topiclog.Topics("*", topiclog.FilesOn(disk)), offsetsKind, copier}
 	}
 	testkit.Run(t, testkit.Scenario{

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"os"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -26,7 +27,15 @@ var goldenRecords = []Record[header]{
 	},
 }
 
+// goldenInTransactions are the lines of testdata/version2.hex, which is never rewritten.
+var goldenInTransactions = []Record[header]{
+	{Data: []byte("tea"), Transaction: 1},
+	{Key: []byte("ann"), ProducedAt: time.UnixMilli(1), Transaction: 0x0102030405060708},
+	{Data: []byte{}, Headers: []header{{Key: "a"}}, Transaction: 1<<60 - 1},
+}
+
 var malformedRecords = []string{
+	"\xa0", "\xa0\x00\x00\x00\x00\x00\x00\x01", "\xa0" + strings.Repeat("\x00", 8) + "tea", // the transaction's number
 	"", "tea", `{"a":1}`, "\xc0tea", // no version, or another
 	"\xb8tea",                                               // null with a value
 	"\xb1", "\xb1\x80", "\xb1" + strings.Repeat("\xff", 11), // the time
@@ -42,13 +51,23 @@ func parse(data []byte) (r Record[header], ok bool) {
 func encode(r Record[header]) (data []byte, size int) { return r.Append(nil), r.Size() }
 
 func TestRecordsHaveTheGoldenFormat(t *testing.T) {
-	text, err := os.ReadFile("testdata/version1.hex")
+	checkGolden(t, "testdata/version1.hex", goldenRecords)
+	checkGolden(t, "testdata/version2.hex", goldenInTransactions)
+}
+
+func checkGolden(t *testing.T, file string, records []Record[header]) {
+	t.Helper()
+	text, err := os.ReadFile(file)
 	lines := strings.Fields(string(text))
-	if err != nil || len(lines) != len(goldenRecords) {
+	if err != nil || len(lines) != len(records) {
 		t.Fatalf("the golden data has %d records; error %v", len(lines), err)
 	}
-	for i, want := range goldenRecords {
+	for i, want := range records {
 		golden, _ := hex.DecodeString(lines[i])
+		key, _ := KeyOf(golden)
+		if _, hasTime := TimeOf(golden); !bytes.Equal(key, want.Key) || hasTime == want.ProducedAt.IsZero() || TransactionOf(golden) != want.Transaction {
+			t.Errorf("the key, the time or the transaction of %s differs from that of %#v", lines[i], want)
+		}
 		if got, ok := parse(golden); !ok || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s is read as %#v, want %#v", lines[i], got, want)
 		}
@@ -68,7 +87,7 @@ func TestMalformedRecordsAreRefused(t *testing.T) {
 
 // FuzzParse checks that whatever the parser accepts fits into its input, and is written and read again without a change.
 func FuzzParse(f *testing.F) {
-	for _, r := range goldenRecords {
+	for _, r := range slices.Concat(goldenRecords, goldenInTransactions) {
 		data, _ := encode(r)
 		f.Add(data)
 	}
