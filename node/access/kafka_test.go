@@ -22,6 +22,7 @@ func TestKafkaRolesReachOnlyTheirPrefixes(t *testing.T) {
 		{both, "team a;b,c=1", may{group: true}},
 		{both, "team a", may{}},
 		{"kafka:produce=*", "anything", may{produce: true}},
+		{"kafka:produce=orders;groups=shop-", "shop-1", may{group: true}},
 		{Admin, "anything", may{true, true, true, true}},
 		{"kafka:manage=app-", "app-changelog", may{manage: true}},
 		{"kafka:produce=*;manage=app-", "apples", may{produce: true}},
@@ -43,14 +44,14 @@ func TestKafkaRolesReachOnlyTheirPrefixes(t *testing.T) {
 
 func TestFaultyKafkaRolesAreRefused(t *testing.T) {
 	for role, want := range map[string]string{
-		"kafka:":                         "none of",
-		"kafka:manage=":                  "is empty",
-		"kafka:produce":                  "is empty",
-		"kafka:produce=orders*":          "no pattern",
-		"kafka:consume=orders":           "needs both",
-		"kafka:produce=a;groups=billing": "needs both",
-		"kafka:produce=a;admin=b":        "none of",
-		"kafka:produce=50%":              "hexadecimal",
+		"kafka:":                        "none of",
+		"kafka:manage=":                 "is empty",
+		"kafka:produce":                 "is empty",
+		"kafka:produce=orders*":         "no pattern",
+		"kafka:consume=orders":          "needs both",
+		"kafka:manage=a;groups=billing": "needs both",
+		"kafka:produce=a;admin=b":       "none of",
+		"kafka:produce=50%":             "hexadecimal",
 	} {
 		if _, _, err := parseTokens([]byte(role + " bob x")); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", role, err, want)

@@ -12,9 +12,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/hupe1980/rivven-cluster/node"
@@ -31,6 +33,7 @@ var toolClasses = map[string]string{
 	"get-offsets":     "org.apache.kafka.tools.GetOffsetShell",
 	"delete-records":  "org.apache.kafka.tools.DeleteRecordsCommand",
 	"log-dirs":        "org.apache.kafka.tools.LogDirsCommand",
+	"transactions":    "org.apache.kafka.tools.TransactionsCommand",
 	"cluster":         "org.apache.kafka.tools.ClusterTool",
 }
 
@@ -92,8 +95,12 @@ type toolbox struct {
 func (b toolbox) run(command, pattern string, more ...string) {
 	b.t.Helper()
 	words := append(strings.Fields(command), more...)
+	server := len(words)
+	if words[0] == "transactions" { // it wants that before its verb
+		server = 1
+	}
 	words[0] = toolClasses[words[0]]
-	fmt.Fprintln(b.input, strings.Join(append(words, "--bootstrap-server", b.bootstrap), "\t"))
+	fmt.Fprintln(b.input, strings.Join(slices.Insert(words, server, "--bootstrap-server", b.bootstrap), "\t"))
 	var output []string
 	for isOver := false; !isOver && b.lines.Scan(); {
 		output = append(output, strings.Fields(b.lines.Text())...)
@@ -161,6 +168,22 @@ func (b toolbox) useAll(brokers int) {
 	b.run("consumer-groups --describe --group shipping --members --verbose", "packer 3 1 orders:0,1,2 1 orders:0,1,2")
 	reader.Close()
 
+	b.useTransactions()
+
 	b.run("topics --delete --topic orders", "^exit 0")
 	b.run("topics --list", "^ready exit 0")
+}
+
+func (b toolbox) useTransactions() {
+	w, shop, till := b.dial(0), b.transactional("shop", false), b.transactional("till", false)
+	w.expect("an open record", shop.produce("orders", 1, 0, "a"), nil)
+	w.expect("another", till.produce("orders", 1, 0, "b"), nil)
+	b.run("transactions list", `State ((shop|till) \d \d+ Ongoing ){2}exit 0`)
+	b.run("transactions describe --transactional-id shop", fmt.Sprintf(`shop %d 0 Ongoing 600000 \d+ \d+ \S*orders-1`, shop.producer))
+	b.run("transactions describe-producers --topic orders --partition 1", fmt.Sprintf(`%d 0 -1 -1 \d+ 6 exit 0`, till.producer))
+	b.run("transactions abort --topic orders --partition 1 --start-offset 5", "^exit 0")
+	b.run("transactions describe --transactional-id shop", "CompleteAbort")
+	b.run("transactions forceTerminateTransaction --transactionalId till", "^exit 0")
+	w.expect("the terminated producer", till.end(true), kerr.ProducerFenced)
+	b.run("transactions describe-producers --topic orders --partition 1", "StartOffset exit 0")
 }

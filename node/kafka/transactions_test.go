@@ -17,6 +17,8 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/ledger"
 	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
+	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups"
 	"github.com/hupe1980/rivven-cluster/node/kafka"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
@@ -330,34 +332,32 @@ func internalReadsSeeOpenRecords(c *cluster) {
 	w.expectCommitted("internal", "a", "b", "c")
 }
 
-// Both readers wait at the same offset of one node, for longer than the test may take.
+// Both readers wait at the same offset of one node, where a shared tail would give them the same page.
 func tailsKeepTheirIsolation(c *cluster) {
 	c.create("tails", 1)
 	w, p := c.dial(0), c.transactional("tails", false)
-	wait := func(isolation int8) func() []*kgo.Record {
+	wait := func(isolation int8) func() ([]*kgo.Record, int64) {
 		reader := c.dial(1)
 		r := edited(fetchRequest("tails", 0), func(r *kmsg.FetchRequest) { r.IsolationLevel, r.MaxWaitMillis = isolation, 1 })
 		reader.fetch(r) // which leaves a tail
 		r.MaxWaitMillis = 30_000
 		reader.send(r)
-		return func() []*kgo.Record {
+		return func() ([]*kgo.Record, int64) {
 			answer := reader.receive(r).(*kmsg.FetchResponse).Topics[0].Partitions[0]
-			got, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{}, &answer, kgo.DefaultDecompressor(), nil)
-			return got.Records
+			got, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{}, &answer, kgo.DefaultDecompressor(), nil)
+			return got.Records, next
 		}
 	}
 	careless, careful := wait(0), wait(1)
 	w.expect("an open record", p.produce("tails", 0, 0, "a"), nil)
-	if got := careless(); len(got) != 1 {
+	if got, _ := careless(); len(got) != 1 {
 		c.t.Errorf("a reader of all records gets %v", got)
 	}
 	w.expect("a later one", kafka.Produce("tails", 0, kafka.Batch(nil, "b")), nil)
 	w.expectCommitted("tails")
 	w.finish(p, false)
-	for _, r := range careful() {
-		if string(r.Value) != "b" {
-			c.t.Errorf("a reader of committed records gets %q", r.Value)
-		}
+	if got, next := careful(); next == 0 || len(got) > 0 && got[0].Offset == 0 {
+		c.t.Errorf("the abort moves a reader of committed records to %d, with %v", next, got)
 	}
 }
 
@@ -375,10 +375,10 @@ func readersPassAbortedRecords(c *cluster) {
 	if end := w.ask(stableOffsetsOf("holes", -1, 0)).(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]; end.Offset != 8 {
 		c.t.Errorf("the stable end is %+v", end)
 	}
-	client := c.client(kgo.ConsumeTopics("holes"), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(30*time.Second))
-	c.poll(client, 2)
+	reader := c.client(kgo.ConsumeTopics("holes"), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(30*time.Second))
+	c.poll(reader, 2)
 	w.finish(p, true)
-	if r := c.poll(client, 1)[0]; r.Offset != 8 {
+	if r := c.poll(reader, 1)[0]; r.Offset != 8 {
 		c.t.Errorf("the commit wakes a reader with %+v", r)
 	}
 }
@@ -474,6 +474,12 @@ func laterChangesOfOffsetsWin(c *cluster) {
 		w.receive(change.request)
 		w.expectOffset("later", "later", change.want)
 	}
+	w.expect("an offset before a reset", p.offsets("later", "later", 7, 0), nil)
+	p = w.finish(p, true)
+	w.expect("an open record", p.produce("later", 0, 0, "a"), nil)
+	_, err := kafkagroups.NewInspector(c.nodes[1]).Reset(c.ctx, "later", client.ResetKafkaGroup{To: client.ResetConsumer{Start: true}})
+	must(c.t, err)
+	w.expectOffset("later", "later", 0)
 }
 
 func limitsOfTransactions(c *cluster) {
@@ -488,7 +494,7 @@ func limitsOfTransactions(c *cluster) {
 	w.expect("one group too many", p.addGroup("limits"), kerr.PolicyViolation)
 	p = w.finish(p, false)
 
-	const most = 2400
+	const most = kafkagroups.MaxTransactionOffsets
 	offsets := func(p txnProducer, count int) kmsg.Request {
 		return p.offsets("limits", "limits", int64(count), make([]int32, count)...)
 	}
