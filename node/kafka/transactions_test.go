@@ -3,8 +3,11 @@
 package kafka_test
 
 import (
+	"bufio"
 	"fmt"
+	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -34,7 +37,7 @@ func TestTransactions(t *testing.T) {
 		"RepeatsAreOfOneTransaction": repeatsAreOfOneTransaction, "ZombieIsNeverCommitted": zombieIsNeverCommitted, "LateRequests": lateRequestsMissTheNextTransaction,
 		"InternalReadsSeeOpenRecords": internalReadsSeeOpenRecords, "TailsKeepTheirIsolation": tailsKeepTheirIsolation, "ReadersPassAbortedRecords": readersPassAbortedRecords,
 		"OffsetsTakeEffectWithTheCommit": offsetsTakeEffectWithTheCommit, "RefusedOffsetsDoom": refusedOffsetsDoom, "LaterChangesWin": laterChangesOfOffsetsWin,
-		"Limits": limitsOfTransactions, "EachBrokerListsItsOwn": eachBrokerListsItsOwnIDs,
+		"WaitingIsQuiet": waitingAtAnOpenRecordIsQuiet, "Limits": limitsOfTransactions, "EachBrokerListsItsOwn": eachBrokerListsItsOwnIDs,
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := *shared
@@ -381,6 +384,35 @@ func readersPassAbortedRecords(c *cluster) {
 	if r := c.poll(reader, 1)[0]; r.Offset != 8 {
 		c.t.Errorf("the commit wakes a reader with %+v", r)
 	}
+}
+
+// ledgerRequests returns how many requests a node has sent to the ledger.
+func (c *cluster) ledgerRequests(i int) (count int) {
+	response, err := http.Get("http://" + c.nodes[i].AdminAddress() + "/metrics")
+	must(c.t, err)
+	defer response.Body.Close()
+	for lines := bufio.NewScanner(response.Body); lines.Scan(); {
+		name, value, _ := strings.Cut(lines.Text(), " ")
+		if strings.HasPrefix(name, "rivven_router_requests_total") && strings.Contains(name, ledger.KindName) {
+			some, err := strconv.Atoi(value)
+			must(c.t, err)
+			count += some
+		}
+	}
+	return count
+}
+
+// Each read that meets an open record asks the ledger, so a fetch that went round in a loop would ask hundreds of times.
+func waitingAtAnOpenRecordIsQuiet(c *cluster) {
+	c.create("quiet", 1)
+	w, p := c.dial(0), c.transactional("quiet", false)
+	w.expect("an open record", p.produce("quiet", 0, 0, "a"), nil)
+	before := c.ledgerRequests(2)
+	c.dial(2).expect("the wait", edited(committedOnly(fetchRequest("quiet", 0)), func(r *kmsg.FetchRequest) { r.MaxWaitMillis = 300 }), nil)
+	if asked := c.ledgerRequests(2) - before; asked < 1 || asked > 20 {
+		c.t.Errorf("the node has asked the ledger %d times", asked)
+	}
+	w.finish(p, false)
 }
 
 func (w wire) stable(group, name string, partitions ...int32) []kmsg.OffsetFetchResponseTopicPartition {
