@@ -34,6 +34,11 @@ const (
 	// protocol with the assignor "range", and the second has group.protocol=consumer.
 	classicMember  kafkaRole = "member-classic"
 	consumerMember kafkaRole = "member-consumer"
+	// This producer, which only sarama and kafkajs have, reads lines "commit:VALUE" or "abort:VALUE". Each is a transaction that
+	// sends the value to all partitions, and the line's number, from 1, as the group's offset in partition 0.
+	transactionalProducer kafkaRole = "transact"
+	// Those two clients also have a consumer with read_committed, whose group is "committed-TOPIC".
+	committedConsumer kafkaRole = "consume-committed"
 )
 
 // kafkaJob is one run of a client.
@@ -141,13 +146,20 @@ func runFranz(ctx context.Context, j kafkaJob) error {
 	return client.Flush(ctx)
 }
 
-// pythonClients returns confluent-kafka and kafka-python. They run in the interpreter that $PYTHON names, or else in python3.
-func pythonClients(t *testing.T) []kafkaClient {
+// kafkaPython returns the interpreter that $PYTHON names, or else python3.
+func kafkaPython(t *testing.T) string {
 	t.Helper()
-	python, script := cmp.Or(os.Getenv("PYTHON"), "python3"), filepath.Join("testdata", "kafka_client.py")
+	python := cmp.Or(os.Getenv("PYTHON"), "python3")
 	if _, err := stdoutOf(python, "-c", "import confluent_kafka, kafka"); err != nil {
 		skipOutsideCI(t, "needs a Python with confluent-kafka and kafka-python, as python3 or in $PYTHON: %v", err)
 	}
+	return python
+}
+
+// pythonClients returns confluent-kafka and kafka-python.
+func pythonClients(t *testing.T) []kafkaClient {
+	t.Helper()
+	python, script := kafkaPython(t), filepath.Join("testdata", "kafka_client.py")
 	return []kafkaClient{
 		{name: "confluent-kafka", run: kafkaProgram(python, script, "confluent_kafka")},
 		{name: "kafka-python", waitsForMinutes: true, run: kafkaProgram(python, script, "kafka")},
@@ -184,18 +196,24 @@ func saramaClient(t *testing.T) kafkaClient {
 
 func javaClient(t *testing.T) kafkaClient {
 	t.Helper()
+	command := compileJava(t, "KafkaClient")
+	return kafkaClient{name: "java", isIdempotentByDefault: true, run: kafkaProgram(command[0], command[1:]...)}
+}
+
+// compileJava returns the command that runs a class of testdata.
+func compileJava(t *testing.T, class string) []string {
+	t.Helper()
 	libs := os.Getenv("KAFKA_LIBS")
 	if _, err := exec.LookPath("javac"); err != nil || libs == "" {
 		skipOutsideCI(t, "needs javac, and a folder with Kafka's jars in $KAFKA_LIBS")
 	}
 	jars := filepath.Join(libs, "*")
-	classes := buildClient(t, "java", func(folder string) error {
-		_, err := stdoutOf("javac", "-proc:none", "-cp", jars, "-d", folder, filepath.Join("testdata", "KafkaClient.java"))
+	classes := buildClient(t, class, func(folder string) error {
+		_, err := stdoutOf("javac", "-proc:none", "-cp", jars, "-d", folder, filepath.Join("testdata", class+".java"))
 		return err
 	})
 	// Without -XX:-UsePerfData, processes that have the same id in two namespaces would share a file, and print a warning.
-	run := kafkaProgram("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-Xmx128m", "-cp", classes+":"+jars, "KafkaClient")
-	return kafkaClient{name: "java", isIdempotentByDefault: true, run: run}
+	return []string{"java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-Xmx128m", "-cp", classes + ":" + jars, class}
 }
 
 func kafkajsClient(t *testing.T) kafkaClient {

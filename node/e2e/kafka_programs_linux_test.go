@@ -60,7 +60,18 @@ func javaWith(t *testing.T, variable string) []string {
 
 // launch runs a program until the test ends, or until stop has let it shut down.
 func (k kafkaHost) launch(command []string, args ...string) (log *output, stop func()) {
-	log = &output{}
+	p := k.launchProcess(command, args...)
+	return p.log, p.stop
+}
+
+// A kafkaProcess is a program that runs against a kafkaHost. Both stop and kill wait for its end.
+type kafkaProcess struct {
+	log        *output
+	stop, kill func()
+}
+
+func (k kafkaHost) launchProcess(command []string, args ...string) kafkaProcess {
+	log := &output{}
 	cmd := exec.CommandContext(k.t.Context(), command[0], slices.Concat(command[1:], args)...)
 	cmd.Stdout, cmd.Stderr = log, log
 	_, err := cmd.StdinPipe() // the broker runs until its input ends
@@ -73,7 +84,7 @@ func (k kafkaHost) launch(command []string, args ...string) (log *output, stop f
 			k.t.Logf("%q has these errors:\n%.6000s\nand ends with:\n%s", args, strings.Join(log.lines(" ERROR "), ""), log.tail(8000))
 		}
 	})
-	return log, func() {
+	stop := func() {
 		k.must(cmd.Process.Signal(syscall.SIGTERM))
 		limit := time.AfterFunc(patience, func() { cmd.Process.Kill() })
 		wait()
@@ -81,6 +92,11 @@ func (k kafkaHost) launch(command []string, args ...string) (log *output, stop f
 			k.t.Fatalf("%q doesn't shut down", args)
 		}
 	}
+	kill := func() {
+		k.must(cmd.Process.Kill())
+		wait()
+	}
+	return kafkaProcess{log, stop, kill}
 }
 
 // feed produces lines of the form KEY:VALUE.

@@ -8,7 +8,10 @@ import org.apache.kafka.streams.kstream.Materialized;
 import org.apache.kafka.streams.processor.StateRestoreListener;
 import org.apache.kafka.streams.state.KeyValueStore;
 
-/** Counts the values of the topic "words" in RocksDB, and writes to "counts". The arguments are the brokers and a folder. */
+/**
+ * Counts the values of the topic "words" in RocksDB, and writes to "counts".
+ * The arguments are the brokers, a folder, and further settings of the form NAME=VALUE.
+ */
 public class WordCount implements StateRestoreListener {
     public static void main(String[] args) {
         var settings = new Properties();
@@ -17,6 +20,10 @@ public class WordCount implements StateRestoreListener {
         settings.put("state.dir", args[1]);
         settings.put("default.key.serde", Serdes.StringSerde.class);
         settings.put("default.value.serde", Serdes.StringSerde.class);
+        for (int i = 2; i < args.length; i++) {
+            String[] setting = args[i].split("=");
+            settings.put(setting[0], setting[1]);
+        }
 
         // Without a cache each count reaches the changelog, so the cleaner has something to remove.
         var store = Materialized.<String, Long, KeyValueStore<Bytes, byte[]>>as("store").withCachingDisabled();

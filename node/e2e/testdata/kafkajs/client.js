@@ -53,8 +53,8 @@ async function produce(idempotent) {
   await producer.disconnect();
 }
 
-async function consume() {
-  const consumer = kafka.consumer({ groupId: topic });
+async function consume(groupId) {
+  const consumer = kafka.consumer({ groupId }); // by default it reads only committed records
   await consumer.connect();
   await consumer.subscribe({ topic, fromBeginning: true });
   await consumer.run({
@@ -62,8 +62,26 @@ async function consume() {
   });
 }
 
+async function transact() {
+  const producer = kafka.producer({ transactionalId: topic, maxInFlightRequests: 1, createPartitioner: Partitioners.DefaultPartitioner });
+  await producer.connect();
+  let number = 0;
+  for await (const line of createInterface({ input: process.stdin })) {
+    const [end, value] = line.split(":");
+    const transaction = await producer.transaction();
+    await transaction.send({ topic, messages: Array.from({ length: partitions }, (_, partition) => ({ partition, value })) });
+    await transaction.sendOffsets({ consumerGroupId: topic, topics: [{ topic, partitions: [{ partition: 0, offset: `${++number}` }] }] });
+    await (end === "commit" ? transaction.commit() : transaction.abort());
+  }
+  await producer.disconnect();
+}
+
 if (role === "consume") {
-  consume();
+  consume(topic);
+} else if (role === "consume-committed") {
+  consume(`committed-${topic}`);
+} else if (role === "transact") {
+  transact();
 } else {
   produce(role === "produce-idempotent").then(() => process.exit());
 }

@@ -20,16 +20,55 @@ func main() {
 	config := sarama.NewConfig()
 	switch role {
 	case "consume":
-		consume(brokers, topic, config)
+		consume(brokers, topic, topic, config)
+	case "consume-committed":
+		config.Consumer.IsolationLevel = sarama.ReadCommitted
+		consume(brokers, "committed-"+topic, topic, config)
 	case "produce-idempotent":
-		// sarama refuses idempotence without the other two settings.
-		config.Producer.Idempotent = true
-		config.Producer.RequiredAcks = sarama.WaitForAll
-		config.Net.MaxOpenRequests = 1
+		makeIdempotent(config)
 		produce(brokers, topic, config)
+	case "transact":
+		makeIdempotent(config)
+		transact(brokers, topic, config)
 	default:
 		produce(brokers, topic, config)
 	}
+}
+
+func makeIdempotent(config *sarama.Config) {
+	// sarama refuses idempotence without the other two settings.
+	config.Producer.Idempotent = true
+	config.Producer.RequiredAcks = sarama.WaitForAll
+	config.Net.MaxOpenRequests = 1
+}
+
+func transact(brokers []string, topic string, config *sarama.Config) {
+	must := func(err error) {
+		if err != nil {
+			log.Fatal(err)
+		}
+	}
+	config.Producer.Transaction.ID = topic
+	config.Producer.Return.Successes = true
+	config.Producer.Partitioner = sarama.NewManualPartitioner
+	producer, err := sarama.NewSyncProducer(brokers, config)
+	must(err)
+	lines := bufio.NewScanner(os.Stdin)
+	for number := int64(1); lines.Scan(); number++ {
+		end, value, _ := strings.Cut(lines.Text(), ":")
+		must(producer.BeginTxn())
+		for partition := range int32(3) {
+			_, _, err := producer.SendMessage(&sarama.ProducerMessage{Topic: topic, Partition: partition, Value: sarama.StringEncoder(value)})
+			must(err)
+		}
+		must(producer.AddOffsetsToTxn(map[string][]*sarama.PartitionOffsetMetadata{topic: {{Offset: number, LeaderEpoch: -1}}}, topic))
+		if end == "commit" {
+			must(producer.CommitTxn())
+		} else {
+			must(producer.AbortTxn())
+		}
+	}
+	must(producer.Close())
 }
 
 func produce(brokers []string, topic string, config *sarama.Config) {
@@ -57,9 +96,9 @@ func produce(brokers []string, topic string, config *sarama.Config) {
 	reporting.Wait()
 }
 
-func consume(brokers []string, topic string, config *sarama.Config) {
+func consume(brokers []string, groupID, topic string, config *sarama.Config) {
 	config.Consumer.Offsets.Initial = sarama.OffsetOldest
-	group, err := sarama.NewConsumerGroup(brokers, topic, config)
+	group, err := sarama.NewConsumerGroup(brokers, groupID, config)
 	if err != nil {
 		log.Fatal(err)
 	}
