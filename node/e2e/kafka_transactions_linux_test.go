@@ -17,8 +17,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/hupe1980/rivven-cluster/internal/ledger"
 )
 
 // A copier is a program that copies each partition of TOPIC to the same partition of TOPIC-copy, in transactions that include
@@ -80,7 +78,7 @@ func TestAllKafkaClientsCopyExactlyOnce(t *testing.T) {
 	k.killCopiers()
 
 	stopFeeding()
-	k.awaitCopies("the last record")
+	k.awaitCopiesOf(k.copiers[0].sent.Load(), "the last record")
 	for _, c := range k.copiers {
 		k.check(c)
 	}
@@ -96,7 +94,7 @@ func (k kafkaHost) createTopics(names ...string) {
 // ledgerLeader returns the node that decides all transactions.
 func (k kafkaHost) ledgerLeader() (leader *member) {
 	k.until("the ledger has a leader", patience, func(ctx context.Context) error {
-		kind, err := k.api.Kind(ctx, ledger.KindName)
+		kind, err := k.api.Kind(ctx, "rivven-transactions")
 		if err != nil {
 			return err
 		}
@@ -166,10 +164,15 @@ func (k copying) follow(c *copier) {
 	k.t.Cleanup(reading.Wait)
 }
 
-// awaitCopies waits until all records that were sent before the call are copied and committed.
+// awaitCopies waits until records that are sent after the call are copied and committed.
 func (k copying) awaitCopies(after string) {
 	k.t.Helper()
-	began, sent, slowest := time.Now(), k.copiers[0].sent.Load(), ""
+	k.awaitCopiesOf(k.copiers[0].sent.Load()+1, after)
+}
+
+func (k copying) awaitCopiesOf(sent int64, after string) {
+	k.t.Helper()
+	began, slowest := time.Now(), "none"
 	for _, c := range k.copiers {
 		k.until(c.topic+" is copied after "+after, kafkaPatience, func(context.Context) error {
 			if k.t.Failed() {

@@ -7,9 +7,11 @@ import time
 
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
-# Without a timeout, send_offsets_to_transaction can wait for ever for a coordinator that has left the metadata:
-# https://github.com/confluentinc/librdkafka/issues/5511
 TIMEOUT = 10
+
+# If the group's coordinator has left the metadata, send_offsets_to_transaction hangs despite its timeout, until any connection
+# changes its state (https://github.com/confluentinc/librdkafka/issues/5511). Closing an idle connection is such a change.
+WAKE_UP = {"connections.max.idle.ms": 5000}
 
 
 def retry(call, *args):
@@ -63,7 +65,7 @@ def copy(consumer, producer, topic):
 def main(protocol, brokers, topic):
     logging.basicConfig(level=logging.WARNING, format="%(asctime)s %(message)s")
     while True:
-        producer = Producer({"bootstrap.servers": brokers, "transactional.id": topic})
+        producer = Producer({"bootstrap.servers": brokers, "transactional.id": topic, **WAKE_UP})
         consumer = Consumer({
             "bootstrap.servers": brokers,
             "group.protocol": protocol,
