@@ -1,6 +1,9 @@
 package ledgerkind
 
-import "github.com/hupe1980/rivven-cluster/internal/ledger"
+import (
+	"github.com/hupe1980/rivven-cluster/internal/ledger"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
+)
 
 // A number that the ledger has issued is committed, unless it is open or among the failures. So a commit leaves nothing
 // behind. Any other number is lost.
@@ -85,7 +88,11 @@ func (b book) noticeOrigin(origin uint64) {
 	}
 	b.Format, b.Origin = format, origin
 	b.Eras = append(b.Eras, &Era{First: first, End: first})
-	if hasGoneBack {
+	switch {
+	case hasGoneBack:
+		b.onGoneBack()
+	case turn.IsRepaired((*turn.Turn)(b.turn)): // a repair has left the ledger empty, so a record of any age can be lost
+		b.SearchSinceMs = 1
 		b.onGoneBack()
 	}
 }

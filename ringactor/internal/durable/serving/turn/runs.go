@@ -60,6 +60,12 @@ func RandomNumber(t *Turn) uint64 { return t.invoker.p.Runner.RandomNumber() }
 // Origin returns a value that changes whenever a restore or a repair takes the turn's partition back in time.
 func Origin(t *Turn) uint64 { return t.invoker.p.Origin }
 
+// IsRepaired reports whether the turn's partition, which must never have split, has got its group from a repair.
+func IsRepaired(t *Turn) bool {
+	p := t.invoker.p
+	return p.Directory().Partition(p.Group.Kind, p.Group.Partition).GroupID != 0
+}
+
 // WithID gives an activity an id in place of a random one.
 func WithID(id string) Option { return Option{func(w *work) { w.id = id }} }
 
