@@ -62,8 +62,8 @@ func (w *savedTopics) createTable(valueBytes int) {
 	w.commitTable(1, valueBytes)
 }
 
-// restoreTable replaces the cluster, gives the cleaner time to work, and requires a version in the ledger and in all keys.
-func (w *savedTopics) restoreTable(table metadata.State, version byte, restore func(recovery.Target) (*recovery.NewCluster, error)) {
+// restore replaces the cluster, and gives the cleaner and the ledger time to work.
+func (w *savedTopics) restore(table metadata.State, restore func(recovery.Target) (*recovery.NewCluster, error)) {
 	ctx, disk := context.Background(), memory.Disk{}
 	inside.Of(w.World).ScheduleBackups(func(int) config.Backup { return config.Backup{} }, nil)
 	for _, n := range w.Nodes() {
@@ -83,9 +83,16 @@ func (w *savedTopics) restoreTable(table metadata.State, version byte, restore f
 	}
 	w.RunFor(20 * time.Second)
 	n := w.Node(1).Running()
-	stage.Until(w.World, "the loss is accepted", time.Minute, func() error { return n.Topics().Elect(ctx, "table", 0, topics.Election{AcceptLoss: true}) })
+	for t := range table.Topics() {
+		stage.Until(w.World, "the loss is accepted", time.Minute, func() error { return n.Topics().Elect(ctx, t.Name, 0, topics.Election{AcceptLoss: true}) })
+	}
 	w.RunFor(time.Minute)
+}
 
+// restoreTable requires a version in the restored ledger, and in all keys.
+func (w *savedTopics) restoreTable(table metadata.State, version byte, restore func(recovery.Target) (*recovery.NewCluster, error)) {
+	w.restore(table, restore)
+	ctx, n := context.Background(), w.Node(1).Running()
 	logs, versions := topiclog.NewClient(n), map[byte]byte{}
 	at, end, err := logs.Bounds(ctx, "table", 0)
 	for err == nil && at.Offset < end.Offset {
@@ -195,7 +202,9 @@ func TestBackupFileKeepsTheBaseFromBeforeItsCut(t *testing.T) {
 		w.RunFor(time.Minute)
 		page, err := topiclog.NewClient(w.Node(1).Running()).Fetch(context.Background(), "table", 0, topiclog.Cursor{}, 0, 0)
 		w.Require("the cleaner goes on after a backup", err == nil && page.Events[0].Data[0] == 3, "%v: %v", page, err)
-		w.restoreTable(table, 2, func(t recovery.Target) (*recovery.NewCluster, error) { return recovery.Restore(bytes.NewReader(file), t) })
+		w.restoreTable(table, 2, func(t recovery.Target) (*recovery.NewCluster, error) {
+			return recovery.Restore(bytes.NewReader(file), t)
+		})
 	})
 }
 
