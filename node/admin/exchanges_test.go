@@ -398,6 +398,7 @@ func TestServerMatchesOpenAPI(t *testing.T) {
 	exchangeWithShop(t, judge)
 	exchangeCoordination(t, judge)
 	exchangeWithLimits(t, judge)
+	exchangeWithLedger(t, judge)
 	exchangeWithTopics(t, judge)
 	exchangeWithLogs(t, judge)
 	exchangeWithConsumers(t, judge)

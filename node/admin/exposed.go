@@ -87,6 +87,9 @@ func waitsForReply(r *http.Request) bool {
 }
 
 func (s exposedHandlers) postMessage(w http.ResponseWriter, r *http.Request) error {
+	if err := spareLedger(r, api.CallKey().Spec.Route); err != nil {
+		return err
+	}
 	if waitsForReply(r) { // it must not hold up a drain, and can go on waiting at another node
 		ctx, cancel := s.streams.UntilEnd(r.Context())
 		defer cancel()

@@ -77,7 +77,7 @@ type inspector[Out any] = func(inspection) (Out, error)
 //go:noinline
 func inspects[Out any](s *Server, op operation.Of[none, Out], inspect inspector[Out]) route {
 	return answers(op, func(_ http.ResponseWriter, r *http.Request) (nothing Out, _ error) {
-		in, err := s.inspectionOf(r)
+		in, err := s.inspectionOf(r, op.Spec.Route)
 		if err != nil {
 			return nothing, err
 		}
@@ -85,7 +85,7 @@ func inspects[Out any](s *Server, op operation.Of[none, Out], inspect inspector[
 	})
 }
 
-func (s *Server) inspectionOf(r *http.Request) (_ inspection, err error) {
+func (s *Server) inspectionOf(r *http.Request, route string) (_ inspection, err error) {
 	name, q := r.PathValue("name"), parametersOf(r)
 	in := inspection{
 		Request: r, Values: q.Values, server: s,
@@ -96,7 +96,7 @@ func (s *Server) inspectionOf(r *http.Request) (_ inspection, err error) {
 	if r.Body != nil { // before any refusal, which a client wouldn't get if it were cut off while it sends
 		in.lines, err = readBody(nil, r, maxImportBody, ": send fewer lines at once")
 	}
-	if err := cmp.Or(metadata.ValidKindName(name), err, q.err); err != nil {
+	if err := cmp.Or(metadata.ValidKindName(name), err, q.err, spareLedger(r, route)); err != nil {
 		return in, err
 	}
 	in.kind, err = ringactor.Inspect(r.Context(), systemNode{s.cfg.System}, name)

@@ -23,7 +23,7 @@ func forLags(r *http.Request) (context.Context, context.CancelFunc) {
 // lacksKafkaGroups asks only this node's copy of the metadata, so that a cluster without groups needs no majority to say so.
 func (s topicHandlers) lacksKafkaGroups(ctx context.Context) bool {
 	_, err := backend.Query[*metadata.KindView](ctx, s.backend, &metadata.GetKind{Name: kafkagroups.KindName}, true)
-	return errors.Is(err, client.CodeNotFound)
+	return err != nil && backend.APIError(err).Code == client.CodeNotFound
 }
 
 var errNoKafkaGroups = &client.Error{Code: client.CodeNotFound, Message: "the cluster has no groups, because no node has served Kafka's clients"}

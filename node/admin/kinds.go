@@ -161,6 +161,9 @@ func (s kindHandlers) deleteKind(_ http.ResponseWriter, r *http.Request) (none, 
 	if err != nil {
 		return nil, err
 	}
+	if err := spareLedger(r, api.DeleteKind().Spec.Route); err != nil { // the advice below would be wrong
+		return nil, err
+	}
 	name := k.GetKind().GetName()
 	nodes, err := backend.Query[*metadata.NodeList](r.Context(), s.backend, &metadata.ListNodes{}, false)
 	if err != nil {

@@ -2313,6 +2313,110 @@ paths:
         '403': {$ref: '#/components/responses/Error'}
         '404': {$ref: '#/components/responses/Error'}
         '503': {$ref: '#/components/responses/Error'}
+  /v1/ledger/abort:
+    post:
+      operationId: abortLogTransaction
+      summary: Abort the open transaction of a transactional id, as its timeout would.
+      parameters:
+      - name: id
+        in: query
+        required: true
+        description: The transactional id.
+        schema: {type: string, maxLength: 512, minLength: 1}
+      - name: number
+        in: query
+        description: Abort only the transaction with this number.
+        schema: {type: integer, minimum: 1}
+      - name: forget
+        in: query
+        description: Also remove the id, which then needn't have an open transaction.
+        schema: {type: boolean}
+      responses:
+        '200':
+          description: The id as it was before.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/TransactionalID'}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '404': {$ref: '#/components/responses/Error'}
+        '409': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+        '504': {$ref: '#/components/responses/Error'}
+  /v1/ledger/ids:
+    get:
+      operationId: listTransactionalIDs
+      summary: List the open transactions of logs, the oldest first.
+      description: A cluster that has never used transactions answers with an empty page.
+      parameters:
+      - name: all
+        in: query
+        description: List all transactional ids in their order, even those without an open transaction.
+        schema: {type: boolean}
+      - name: from
+        in: query
+        description: The "next" of the previous page.
+        schema: {type: string, maxLength: 512}
+      responses:
+        '200':
+          description: One page, of at most 1,000 ids.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/TransactionalIDs'}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+  /v1/ledger/losses:
+    get:
+      operationId: listLostTransactions
+      summary: List the topics with records whose transactions the ledger has lost.
+      parameters:
+      - name: from
+        in: query
+        description: The "next" of the previous page.
+        schema: {type: string, maxLength: 512}
+      responses:
+        '200':
+          description: One page.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/LostTransactions'}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+  /v1/ledger/losses/{name}:
+    parameters:
+    - name: name
+      in: path
+      required: true
+      schema: {$ref: '#/components/schemas/TopicName'}
+    post:
+      operationId: decideLostTransactions
+      summary: Reveal or discard the lost records of a topic, for good.
+      description: It is refused while the ledger searches the logs, unless the body allows that.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/LossDecision'}
+      responses:
+        '200':
+          description: The losses that it has settled.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/LostTransactions'}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '404': {$ref: '#/components/responses/Error'}
+        '409': {$ref: '#/components/responses/Error'}
+        '413': {$ref: '#/components/responses/Error'}
+        '415': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+        '504': {$ref: '#/components/responses/Error'}
   /v1/limits:
     get:
       operationId: listLimits
@@ -4188,6 +4292,9 @@ components:
           - cleaner_stalled
           - file_refused
           - log_disk_slow
+          - records_hidden
+          - ledger_searching
+          - readers_held_back
         nodes:
           items: {$ref: '#/components/schemas/NodeID'}
           type: array
@@ -4877,6 +4984,20 @@ components:
       type: object
       required: [name, id, replicas, bytes, per_second]
       description: LogSummary adds up all replicas of all partitions of a topic.
+    LogTransaction:
+      properties:
+        number: {type: string, minimum: 0, description: '`number` is in each of its records.'}
+        age_ms: {type: integer, description: '`age_ms` is the time since it began, by the ledger''s clock.'}
+        topics:
+          items: {type: string}
+          type: array
+        groups:
+          items: {type: string}
+          type: array
+          description: '`groups` are the consumer groups of Kafka''s clients whose offsets it would commit.'
+      type: object
+      required: [number, age_ms, topics, groups]
+      description: LogTransaction is an open transaction of logs. Readers of committed records wait at its first record in each partition.
     LogTrimmed:
       properties:
         partition: {type: integer, minimum: 0}
@@ -4901,6 +5022,32 @@ components:
       type: object
       required: [topics, more, disks]
       description: Logs is one page of the topics that are replicated logs, with the disks of all nodes.
+    LossDecision:
+      properties:
+        reveal: {type: boolean, description: '`reveal` treats them as committed, even those that had been aborted. `discard` treats them as aborted. Exactly one must be set.'}
+        discard: {type: boolean, description: '`reveal` treats them as committed, even those that had been aborted. `discard` treats them as aborted. Exactly one must be set.'}
+        during_search: {type: boolean, description: '`during_search` allows the decision while the ledger still searches the logs. It then also covers records that aren''t listed yet.'}
+      additionalProperties: false
+      type: object
+      description: LossDecision settles the lost records of a topic for good.
+    LostPartition:
+      properties:
+        partition: {type: integer, minimum: 0}
+        offset: {type: integer, minimum: 0}
+      type: object
+      required: [partition, offset]
+      description: LostPartition has the offset of the first lost record in a partition.
+    LostTransactions:
+      properties:
+        losses:
+          items: {$ref: '#/components/schemas/TransactionLoss'}
+          type: array
+          description: '`losses` are in the order of their topics. A topic has one for each time that the ledger has gone back.'
+        searching: {type: boolean, description: '`searching` means that the ledger is still reading the logs, so it may find more.'}
+        next: {type: string, description: '`next` asks for the next page. It is empty on the last one.'}
+      type: object
+      required: [losses]
+      description: LostTransactions lists records whose transactions the ledger doesn't know, usually because a restore or a repair has taken it back in time. They are hidden, and kept, until an operator decides.
     Member:
       properties:
         id: {$ref: '#/components/schemas/NodeID'}
@@ -5850,6 +5997,17 @@ components:
       additionalProperties: false
       type: object
       required: [steps]
+    TransactionLoss:
+      properties:
+        topic: {type: string}
+        noticed: {type: string, format: date-time}
+        partitions:
+          items: {$ref: '#/components/schemas/LostPartition'}
+          type: array
+          description: '`partitions` has only those with lost records.'
+      type: object
+      required: [topic, noticed, partitions]
+      description: TransactionLoss says where the lost records of a topic begin.
     TransactionResults:
       properties:
         results:
@@ -5857,6 +6015,24 @@ components:
           type: array
       type: object
       required: [results]
+    TransactionalID:
+      properties:
+        id: {type: string, description: '`id` was chosen by the client, and may be any text.'}
+        timeout_ms: {type: integer, description: '`timeout_ms` is how long each of its transactions may stay open.'}
+        last_used: {type: string, format: date-time, description: '`last_used` is when it has last begun or ended something.'}
+        open: {$ref: '#/components/schemas/LogTransaction', description: '`open` is absent between two transactions.'}
+      type: object
+      required: [id, timeout_ms, last_used]
+      description: TransactionalID is the name under which a producer, or a consumer with ExactlyOnce, runs one transaction after the other.
+    TransactionalIDs:
+      properties:
+        ids:
+          items: {$ref: '#/components/schemas/TransactionalID'}
+          type: array
+        next: {type: string, description: '`next` asks for the next page. It is empty on the last one.'}
+      type: object
+      required: [ids]
+      description: TransactionalIDs is a page of the ids that the ledger of the transactions of logs knows.
     TrimLog:
       properties:
         offset: {type: integer, minimum: 0, description: The events before this offset.}

@@ -101,7 +101,7 @@ func (s *Server) routeTable() []route {
 		answers(api.CheckPerformance(), support.checkPerformance),
 		writes(api.GetDebugBundle().Spec, support.getBundle),
 	}
-	table = slices.Concat(s.exposedTable(), table, s.topicTable(), s.coordinationTable(), s.inspectionTable())
+	table = slices.Concat(s.exposedTable(), table, s.topicTable(), s.ledgerTable(), s.coordinationTable(), s.inspectionTable())
 	for i, r := range table {
 		table[i].serve = s.checked(r)
 	}

@@ -74,6 +74,9 @@ const (
 	CauseCleanerStalled     Cause = "cleaner_stalled"      // 77: a compacted log can't be cleaned
 	CauseFileRefused        Cause = "file_refused"         // 78: a node has refused a changed file, and may not start again
 	CauseLogDiskSlow        Cause = "log_disk_slow"        // 79: the disk of a busy node's logs is slow or saturated
+	CauseRecordsHidden      Cause = "records_hidden"       // 80: records of lost transactions wait for a decision
+	CauseLedgerSearching    Cause = "ledger_searching"     // 81: the logs are being searched for lost transactions
+	CauseReadersHeldBack    Cause = "readers_held_back"    // 82: a transaction of logs has been open for five minutes
 
 	// End of what is generated.
 )

@@ -607,6 +607,33 @@ groups:
           description: The node stays in the in-sync sets, so appends wait for its disk.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenlogdiskslow
 
+      - alert: RivvenRecordsHidden
+        expr: max by (job) (rivven_health_findings{cause="records_hidden"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Records of lost transactions wait for a decision
+          description: Readers skip records that may have been committed, and the retention may remove them.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenrecordshidden
+
+      - alert: RivvenLedgerSearching
+        expr: max by (job) (rivven_health_findings{cause="ledger_searching"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: The logs are being searched for lost transactions
+          description: It isn't known yet which records a restore or a repair has hidden.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenledgersearching
+
+      - alert: RivvenReadersHeldBack
+        expr: max by (job) (rivven_health_findings{cause="readers_held_back"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: A transaction of logs has been open for five minutes
+          description: Readers of committed records get nothing after its first record in a partition.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenreadersheldback
+
       # End of what is generated.
 
       - alert: RivvenPartitionsStuck

@@ -50,6 +50,8 @@ type appCluster struct {
 	holders  sync.Map // of incrementLocked, by key
 	storedAt sync.Map // when the write of an item began, by key
 
+	transacted transacted
+
 	lacksAppData bool // after a restore, until the nodes with the data of tracked topics have joined
 }
 

@@ -28,7 +28,7 @@ func TestLifecycle(t *testing.T) { // not parallel: its five nodes and their loa
 	for _, m := range l.members {
 		m.peers = []string{l.members[0].address()}
 		// The metadata has to keep its quorum when two disks are lost.
-		m.environment = []string{"RIVVEN_RAFT_TARGET_VOTERS=5", "APP_CONSUMER=1", "APP_KAFKA_GROUPS=1", "APP_COMPACTED=1"}
+		m.environment = []string{"RIVVEN_RAFT_TARGET_VOTERS=5", "APP_CONSUMER=1", "APP_KAFKA_GROUPS=1", "APP_COMPACTED=1", "APP_TRANSACTIONS=1"}
 	}
 	for _, step := range []struct {
 		name string
@@ -187,6 +187,7 @@ func (l *lifecycle) loseTwoDisks() {
 	l.t.Logf("the repair has left %d gaps", gaps)
 	l.endFinding(client.CauseUniqueStale, "indexes", "rebuild", "counter", "large")
 	l.endFinding(client.CauseTransactionsTorn, "repair", "accept")
+	l.discardOpenTransaction(false)
 }
 
 // endFinding waits for a finding, runs a command, and waits until the finding has gone.
@@ -231,6 +232,7 @@ func (l *lifecycle) destroyAndRestore() {
 	l.has(l.batches...)
 	l.lacksAppData = false
 	l.grow(len(l.members))
+	l.discardOpenTransaction(true)
 }
 
 func (l *lifecycle) shrink(nodes int) {

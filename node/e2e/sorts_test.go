@@ -74,6 +74,7 @@ var stateSorts = []stateSort{
 	{name: "consumer", level: 8, items: 1, write: writeConsumed, check: checkConsumed, resize: resizeConsumed},
 	{name: "kafka-offset", level: 10, items: 2, write: writeKafkaOffset, check: checkKafkaOffset},
 	{name: "compacted", level: 11, items: 1, write: writeCompacted, check: checkCompacted, resize: resizeCompacted},
+	{name: "log-transaction", level: 12, items: 1, write: writeLogTransactions, check: checkLogTransactions, resize: resizeLogTransactions},
 }
 
 // batch is a set of items of all sorts that a feature level has.

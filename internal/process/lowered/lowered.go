@@ -59,6 +59,9 @@ const (
 	// Of the watchdog of a handler, which only tests in real time need.
 	WatchInterval
 
+	// Of the status, which only tests in real time need.
+	LongTransaction
+
 	// Count is the number of names.
 	Count
 )

@@ -598,4 +598,31 @@ var (
 			Description: "The node stays in the in-sync sets, so appends wait for its disk.",
 		},
 	})
+	RecordsHidden = declare(Type{
+		Cause: "records_hidden", ExitCode: 80, Impact: Advisory,
+		Summary: "records of lost transactions wait for a decision",
+		Link:    "operate/transactions.md#after-a-restore-or-a-repair",
+		Alert: &Alert{
+			Name: "RivvenRecordsHidden", For: time.Minute, Critical: true,
+			Description: "Readers skip records that may have been committed, and the retention may remove them.",
+		},
+	})
+	LedgerSearching = declare(Type{
+		Cause: "ledger_searching", ExitCode: 81, Impact: Advisory,
+		Summary: "the logs are being searched for lost transactions",
+		Link:    "operate/transactions.md#after-a-restore-or-a-repair",
+		Alert: &Alert{
+			Name: "RivvenLedgerSearching", For: 30 * time.Minute,
+			Description: "It isn't known yet which records a restore or a repair has hidden.",
+		},
+	})
+	ReadersHeldBack = declare(Type{
+		Cause: "readers_held_back", ExitCode: 82, Impact: Advisory,
+		Summary: "a transaction of logs has been open for five minutes",
+		Link:    "operate/transactions.md#a-transaction-holds-readers-back",
+		Alert: &Alert{
+			Name: "RivvenReadersHeldBack", For: time.Minute,
+			Description: "Readers of committed records get nothing after its first record in a partition.",
+		},
+	})
 )

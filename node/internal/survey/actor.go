@@ -190,6 +190,7 @@ func (s *surveyor) refreshMetrics(ctx actor.Context) {
 		if st.GetRole() == consensus.RoleLeader && !s.cfg.Local().Stopping {
 			s.withView(ctx, func(*View) {})
 		} else {
+			s.meters.showLedger(nil)
 			s.meters.set(nil, nil, nil)
 		}
 	})

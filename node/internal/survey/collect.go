@@ -61,7 +61,7 @@ func collect(ctx actor.Context, cfg Config, r *reporter, then func(*View)) {
 	steps := []func(next func()){
 		c.readMembers, c.askMetadataReplicas,
 		c.readNodes, c.readBlocked, c.findRefusal, c.readTopics, c.readKinds, c.readLeaderZones,
-		c.askForReports, c.askOldNodes, c.addSlowNodes, c.judgeAndRecheck, c.recheckObstacles,
+		c.askForReports, c.askOldNodes, c.addSlowNodes, c.judgeAndRecheck, c.recheckObstacles, c.askLedger,
 	}
 	v.singleGroup = SingleGroup(cfg.Meta)
 	if v.singleGroup != "" {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/ledger"
 	"github.com/hupe1980/rivven-cluster/internal/status/finding"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
@@ -27,7 +28,7 @@ func (v *View) findings() []client.Finding {
 	if !v.local.Joined || v.local.Stopping {
 		return nil
 	}
-	return slices.Concat(v.replicaFindings(), v.lostFindings(), v.stateFindings(), v.leaderFindings(), v.splitFindings(), v.topicFindings(), v.programFindings(), v.tokenFindings(), v.reportedFindings())
+	return slices.Concat(v.replicaFindings(), v.lostFindings(), v.stateFindings(), v.leaderFindings(), v.splitFindings(), v.topicFindings(), v.programFindings(), v.tokenFindings(), v.ledgerFindings(), v.reportedFindings())
 }
 
 func groupCount(n int) string { return plural.Of(n, "group") }
@@ -171,11 +172,15 @@ func (v *View) leaderFindings() []client.Finding {
 	unserved := v.filter(func(g *Group) bool { return g.Kind != nil && g.works() && !g.leader.node.serves(g.Kind) })
 	if len(unserved) > 0 {
 		g := unserved[0]
+		step := fmt.Sprintf("start nodes with a program that has the kind %s, or delete the kind if it is no longer needed", g.Kind.GetName())
+		if g.Kind.GetName() == ledger.KindName {
+			step = "start nodes that store topics, because only those run the ledger of transactions"
+		}
 		out = append(out, client.Finding{
 			Cause:    client.CauseKindUnserved,
 			Kinds:    kindsOf(unserved),
 			Message:  fmt.Sprintf("the leader doesn't run the kind in %s, such as %s on node %d", groupCount(len(unserved)), g.title(), g.leader.node.id),
-			NextStep: fmt.Sprintf("start nodes with a program that has the kind %s, or delete the kind if it is no longer needed", g.Kind.GetName()),
+			NextStep: step,
 		})
 	}
 	idle := v.filter(func(g *Group) bool { return g.obstacle() != "" && g.leader.node.serves(g.Kind) })

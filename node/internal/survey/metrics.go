@@ -20,11 +20,12 @@ var partitionStates = []client.PartitionState{
 
 // meters show the controller's last view. On other nodes the gauges are 0.
 type meters struct {
-	source  actors.Metrics
-	log     *zap.Logger
-	views   actors.Counter
-	refused actors.Counter
-	lost    int // partitions, as last logged
+	source        actors.Metrics
+	log           *zap.Logger
+	views         actors.Counter
+	refused       actors.Counter
+	lost          int // partitions, as last logged
+	hasSeenLedger bool
 }
 
 func newMeters(s *actors.System) meters {
@@ -42,9 +43,11 @@ func newMeters(s *actors.System) meters {
 func (m *meters) show(v *View) {
 	m.views.Add(1)
 	if v.Meta(v.self).GetRole() == consensus.RoleLeader {
+		m.showLedger(v.ledger)
 		m.set(v.Groups, v.tracked, v.Diagnosis("").Findings)
 		m.showZones(v.Zones())
 	} else {
+		m.showLedger(nil)
 		m.set(nil, nil, nil)
 		m.showZones(nil)
 	}
@@ -60,6 +63,9 @@ func (m *meters) set(groups []*Group, topics []*trackedTopic, findings []client.
 			Set(float64(countPartitions(topics, state)))
 	}
 	for _, cause := range client.Causes {
+		if !m.hasSeries(cause) {
+			continue
+		}
 		m.source.Gauge("rivven_health_findings", "Findings of the status by cause. Only the controller reports them.", "cause", string(cause)).
 			Set(float64(count(findings, func(f client.Finding) bool { return f.Cause == cause })))
 	}

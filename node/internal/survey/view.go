@@ -32,8 +32,9 @@ type View struct {
 	programs     []*program          // the one that has run the longest comes first
 	partitions   map[string][]*Group // by kind
 	tracked      []*trackedTopic
-	now          time.Time // when the collection began
-	index        uint64    // the log index that the metadata in the view has at least
+	ledger       *ledgerState // nil in a cluster without transactions
+	now          time.Time    // when the collection began
+	index        uint64       // the log index that the metadata in the view has at least
 	// current is true if the view has all metadata that was committed when it was requested.
 	current bool
 	refusal string // why a peer refuses this node as blocked, or ""

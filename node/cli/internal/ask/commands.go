@@ -17,7 +17,7 @@ func Commands(p *command.Program) []*cobra.Command {
 		a.wait(), a.status(), a.members(), a.peers(), a.events(), a.ring(),
 		topicCommands{p}.command(), kindCommands{p}.command(), a.partitions(), kvCommands{p}.command(), raftCommands{p}.command(),
 		leaseCommands{p}.command(), a.lock(), lockCommands{p}.command(), limitCommands{p}.command(), runCommands{p}.command(),
-		scheduleCommands{p}.command(), consumerCommands{p}.command(),
+		scheduleCommands{p}.command(), consumerCommands{p}.command(), transactionCommands{p}.command(),
 		indexCommands{p}.command(), a.deploy(),
 		a.repair(), a.log(), a.check(), a.debug(),
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hupe1980/rivven-cluster/internal/ledger"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/saved"
 	"github.com/hupe1980/rivven-cluster/node/client"
@@ -97,6 +98,7 @@ func (r *repairCommands) plan() *cobra.Command {
 				if slices.ContainsFunc(plan.Partitions, func(p client.PartitionRepair) bool { return p.Problem == "" }) {
 					b.WriteString("\nNothing has changed. Make sure that no process runs on the lost data; the nodes\nthat answer keep running. Then run \"repair apply --confirm-stopped\" with the\nsame flags.\n")
 					b.WriteString(saved.ConsumersWarning)
+					warnOfLedger(b, plan.Partitions)
 				}
 				if len(plan.SetAside) > 0 {
 					b.WriteString("\nSet aside by earlier repairs, until \"repair purge\":\n")
@@ -145,12 +147,19 @@ func (r *repairCommands) report(result *client.Repair) error {
 			b.WriteString("If your app has transactions or unique indexes, \"status\" says what they need.\n")
 			b.WriteString("Keys and runs that you have erased may be back: erase them again.\n")
 			b.WriteString(saved.ConsumersWarning)
+			warnOfLedger(b, result.Partitions)
 		}
 	})
 	if err == nil && left > 0 {
 		return &client.Error{Code: client.CodeRefused, Message: fmt.Sprintf("%d of %d partitions are not repaired", left, len(result.Partitions))}
 	}
 	return err
+}
+
+func warnOfLedger(b *bytes.Buffer, partitions []client.PartitionRepair) {
+	if slices.ContainsFunc(partitions, func(p client.PartitionRepair) bool { return p.Kind == ledger.KindName && p.Problem == "" }) {
+		b.WriteString(saved.LedgerWarning)
+	}
 }
 
 func (r *repairCommands) accept() *cobra.Command {

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/hupe1980/rivven-cluster/internal/ledger"
 	"github.com/hupe1980/rivven-cluster/internal/status/schema"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups"
@@ -128,8 +129,10 @@ func (c *check) listKinds(ctx context.Context) (all []client.KindStatus, _ error
 			return nil, &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("neither the cluster nor this program has a kind %.100q", name)}
 		}
 	}
-	// The kinds of Kafka's groups come with a node's configuration, so no program declares them.
-	isBuiltIn := func(name string) bool { return name == kafkagroups.KindName || name == kafkagroups.KeeperName }
+	// The kinds of Kafka's groups come with a node's configuration, and the ledger with its topics, so no program declares them.
+	isBuiltIn := func(name string) bool {
+		return name == kafkagroups.KindName || name == kafkagroups.KeeperName || name == ledger.KindName
+	}
 	return slices.DeleteFunc(all, func(k client.KindStatus) bool { return !c.covers(k.Name) || isBuiltIn(k.Name) }), nil
 }
 

@@ -14,9 +14,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/backups/logcopy"
 	"github.com/hupe1980/rivven-cluster/internal/backups/packing"
 	"github.com/hupe1980/rivven-cluster/internal/backups/points"
+	"github.com/hupe1980/rivven-cluster/internal/ledger"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/saved"
 	"github.com/hupe1980/rivven-cluster/node/client"
@@ -278,8 +280,16 @@ func (a program) printNewCluster(f *recovery.NewCluster, t recovery.Target, warn
 			b.WriteString("missing partitions don't answer until they are repaired: once the cluster runs, see \"repair plan\"\n")
 		}
 		b.WriteString("warning: keys and runs that were erased after this data was written are back: erase them again once the cluster runs\n")
+		if slices.ContainsFunc(f.Groups, isOfLedger) {
+			b.WriteString(saved.LedgerWarning)
+		}
 		for _, warning := range warnings {
 			b.WriteString(warning)
 		}
 	})
+}
+
+func isOfLedger(group string) bool {
+	g, isOfKind := partition.ParseGroup(group)
+	return isOfKind && g.Kind == ledger.KindName
 }

@@ -5,3 +5,9 @@ const ConsumersWarning = `If your app has consumers, their cursors may be ahead 
 They won't handle those events again unless you move them back to before the loss,
 with "consumers reset NAME --to TIME". The same goes for the groups of Kafka's clients.
 `
+
+// LedgerWarning is for whatever takes the ledger of transactions back in time.
+const LedgerWarning = `The ledger of transactions goes back in time. That fences all its producers, and
+hides the records of later transactions. Before you let readers go on, run
+"transactions lost", and reveal or discard what it lists.
+`
