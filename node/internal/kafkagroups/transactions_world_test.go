@@ -12,18 +12,18 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/ledger"
+	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups/groupspb"
-	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 	"github.com/hupe1980/rivven-cluster/testkit"
 )
 
 // TestOffsetsOfTransactions moves the offsets of some groups through faults, by transactions and by plain commits in turn. Each
 // request goes to a random node. A read must show the last change that was acknowledged, or one whose outcome is unknown.
 func TestOffsetsOfTransactions(t *testing.T) {
-	kinds := append(kafkagroups.Kinds(), topiclog.Topics("*", topiclog.Files("events"))) // only nodes with logs run the ledger
 	testkit.Run(t, testkit.Scenario{
-		Kinds: kinds, For: worldTime, Chaos: testkit.Mixed, Parallel: true,
+		Kinds: kafkagroups.Kinds(), For: worldTime, Chaos: testkit.Mixed, Parallel: true,
+		Configure: func(_ int, cfg *node.Config) { cfg.Logs.Topics = "*" }, // only nodes with logs run the ledger
 		Setup: func(w *testkit.World) {
 			var movers []*offsetMover
 			for i := range 3 {
