@@ -16,6 +16,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // runbookShell precedes the commands of the runbooks. Its functions replace systemd, which runs node 1 there.
@@ -67,6 +69,7 @@ func TestRunbooks(t *testing.T) {
 	}
 	c.startAll()
 	c.createTopic()
+	createLedger(t, c, kafkaPorts[0])
 	t.Run("metrics", func(t *testing.T) { checkQueriedMetrics(t, c) })
 	t.Run("traces", func(t *testing.T) { traces.checkTraces(t, c) })
 
@@ -115,6 +118,19 @@ func TestRunbooks(t *testing.T) {
 	}
 }
 
+// createLedger starts a transactional producer, because only a cluster with transactions has their series.
+func createLedger(t *testing.T, c *cluster, kafkaPort int) {
+	c.until("a transactional producer starts", patience, func(ctx context.Context) error {
+		producer, err := kgo.NewClient(kgo.SeedBrokers(fmt.Sprint("127.0.0.1:", kafkaPort)), kgo.TransactionalID("billing-7"))
+		if err != nil {
+			return err
+		}
+		defer producer.Close()
+		_, _, err = producer.ProducerID(ctx)
+		return err
+	})
+}
+
 // checkQueriedMetrics compares the queries of the alerts and of the dashboard with what the nodes export: a metric or the value of a label
 // that doesn't exist would never be noticed. Counters must exist before something happens, or the first time is missed.
 func checkQueriedMetrics(t *testing.T, c *cluster) {
@@ -141,7 +157,8 @@ func checkQueriedMetrics(t *testing.T, c *cluster) {
 				}
 			}
 		}
-		if !exported["rivven_remote_peer_rtt_seconds"] || !exported["rivven_certificate_expiry_timestamp_seconds"] { // published every few seconds
+		// These are published every few seconds.
+		if !exported["rivven_remote_peer_rtt_seconds"] || !exported["rivven_certificate_expiry_timestamp_seconds"] || !exported[`rivven_health_findings cause="records_hidden"`] {
 			return fmt.Errorf("there are %d others", len(exported))
 		}
 		return nil
