@@ -41,6 +41,8 @@ type bookkeeping struct {
 	sessions []*txnSession
 	// committer is the node through which the last commit was sent.
 	committer uint64
+	// clockLead is the furthest that a clock was ahead. A restore point may have begun that long before its stated time.
+	clockLead time.Duration
 	// spans are what readers of entriesTopic have been given, since the ledger last went back in time.
 	spans []*readSpan
 	// wentBackTo is when the backup began from which the ledger was restored or repaired, and wentBackAt when that was done.
@@ -164,6 +166,7 @@ func (k *bookkeeping) freeze() {
 func (k *bookkeeping) stepClock() {
 	n, step := k.anyNode(), time.Duration(k.rand.IntN(21)-10)*time.Second
 	n.JumpClock(step)
+	k.clockLead = max(k.clockLead, step)
 	k.pause(4 * time.Second)
 	n.JumpClock(-step)
 }
@@ -195,7 +198,7 @@ func (k *bookkeeping) restoreAll() {
 	}
 	from := usable[k.rand.IntN(min(len(usable), 12))] // the later ones are of the idle cluster
 	k.restoreOntoEmptyDisks(from, briefTopic)
-	k.wentBackTo, k.wentBackAt, k.spans = from.began, k.Now(), nil
+	k.wentBackTo, k.wentBackAt, k.spans = from.began-k.clockLead, k.Now(), nil
 	k.resume()
 	k.RunFor(5 * time.Second)
 	k.settle()
