@@ -4,14 +4,11 @@ import itertools
 import logging
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor, TimeoutError
 
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
 TIMEOUT = 10
-
-# If the group's coordinator has left the metadata, send_offsets_to_transaction hangs despite its timeout, until any connection
-# changes its state (https://github.com/confluentinc/librdkafka/issues/5511). Closing an idle connection is such a change.
-WAKE_UP = {"connections.max.idle.ms": 5000}
 
 
 def retry(call, *args):
@@ -22,6 +19,18 @@ def retry(call, *args):
             if not failure.args[0].retriable():
                 raise
             logging.warning("%s: %s", call.__name__, failure)
+
+
+def send_offsets(producer, offsets, group):
+    """Raises TimeoutError if the call hangs. The next producer then fences this one.
+
+    librdkafka ignores the call's own timeout if the group's coordinator has left the metadata:
+    https://github.com/confluentinc/librdkafka/issues/5511
+    """
+    thread = ThreadPoolExecutor(1)
+    sent = thread.submit(retry, producer.send_offsets_to_transaction, offsets, group)
+    thread.shutdown(wait=False)
+    sent.result(TIMEOUT)
 
 
 def gather(consumer, messages):
@@ -51,7 +60,7 @@ def copy(consumer, producer, topic):
             producer.produce(topic + "-copy", message.value(), partition=message.partition())
         producer.flush()
         ends = {m.partition(): TopicPartition(topic, m.partition(), m.offset() + 1) for m in messages}
-        retry(producer.send_offsets_to_transaction, list(ends.values()), consumer.consumer_group_metadata())
+        send_offsets(producer, list(ends.values()), consumer.consumer_group_metadata())
         print("open", flush=True)
         time.sleep(0.1)
         if count % 5 != 0:
@@ -65,7 +74,7 @@ def copy(consumer, producer, topic):
 def main(protocol, brokers, topic):
     logging.basicConfig(level=logging.WARNING, format="%(asctime)s %(message)s")
     while True:
-        producer = Producer({"bootstrap.servers": brokers, "transactional.id": topic, **WAKE_UP})
+        producer = Producer({"bootstrap.servers": brokers, "transactional.id": topic})
         consumer = Consumer({
             "bootstrap.servers": brokers,
             "group.protocol": protocol,
@@ -76,8 +85,8 @@ def main(protocol, brokers, topic):
         })
         try:
             copy(consumer, producer, topic)
-        except KafkaException as failure:
-            print("failed", failure, flush=True)
+        except (KafkaException, TimeoutError) as failure:
+            print("failed", repr(failure), flush=True)
         consumer.close()
 
 

@@ -13,6 +13,8 @@ import (
 const (
 	// quickBacklogMiB replaces the size of a backlog in a quick run and in the warm-up.
 	quickBacklogMiB = 16
+	// quickBacklogTransactions does the same for the transactions in each partition.
+	quickBacklogTransactions = 50
 	// Servers are idle if they use less than a quarter of a core for idleFor.
 	idleFor = 50 * time.Millisecond
 )
@@ -21,6 +23,12 @@ const (
 type setup struct {
 	workload
 	hasTLS bool
+}
+
+func (s setup) withSmallBacklog() setup {
+	s.backlogMiB = min(s.backlogMiB, quickBacklogMiB)
+	s.backlogTransactions = min(s.backlogTransactions, quickBacklogTransactions)
+	return s
 }
 
 // bench keeps the clusters running through all cases, and their sessions through the rounds of one case.
@@ -42,7 +50,7 @@ type build struct {
 
 func (b *bench) measure(ctx context.Context, r runner.Round, wanted setup, do round) (sample runner.Sample, err error) {
 	if r.Quick {
-		wanted.backlogMiB = min(wanted.backlogMiB, quickBacklogMiB)
+		wanted = wanted.withSmallBacklog()
 	}
 	if wanted != b.setup {
 		b.endSessions(ctx)
@@ -51,6 +59,9 @@ func (b *bench) measure(ctx context.Context, r runner.Round, wanted setup, do ro
 	c, err := b.cluster(ctx, r)
 	if err != nil {
 		return sample, err
+	}
+	if err := b.warm(ctx, c, r); err != nil {
+		return sample, fmt.Errorf("warming up: %w", err)
 	}
 	s, err := b.session(ctx, c, r.For)
 	if err != nil {
@@ -68,7 +79,7 @@ func (b *bench) measure(ctx context.Context, r runner.Round, wanted setup, do ro
 	return sample, cmp.Or(err, awaitProfiles())
 }
 
-// cluster returns the servers of a round, and starts and warms them up for their first.
+// cluster returns the servers of a round, and prepares them for their first.
 func (b *bench) cluster(ctx context.Context, r runner.Round) (c *cluster, err error) {
 	key := build{system: r.System, program: r.Program, hasOnlyTLS: r.System == rivven && b.setup.hasTLS, hasTCP: r.TCP}
 	if running := b.clusters[key]; running != nil {
@@ -82,21 +93,29 @@ func (b *bench) cluster(ctx context.Context, r runner.Round) (c *cluster, err er
 	if err != nil {
 		return nil, err
 	}
-	if r.System != rivven {
-		usual := fullWarmUp
-		if r.Quick {
-			usual = quickWarmUp
-		}
-		if err := warmUp(ctx, c, r.System, cmp.Or(b.warmUp, usual)); err != nil {
-			c.close()
-			return nil, fmt.Errorf("warming up: %w", err)
-		}
-	}
 	if b.clusters == nil {
 		b.clusters = map[build]*cluster{}
 	}
 	b.clusters[key] = c
 	return c, nil
+}
+
+// warm warms a Kafka up before its first round, and again before its first with transactions, which take other paths.
+func (b *bench) warm(ctx context.Context, c *cluster, r runner.Round) error {
+	mix, isWarm := warmUpMix, &c.isWarm
+	if b.setup.isTransactional {
+		mix, isWarm = transactionsMix, &c.isWarmForTransactions
+	}
+	if r.System == rivven || *isWarm {
+		return nil
+	}
+	usual := fullWarmUp
+	if r.Quick {
+		usual = quickWarmUp
+	}
+	err := warmUp(ctx, c, r.System, mix, cmp.Or(b.warmUp, usual))
+	*isWarm = err == nil
+	return err
 }
 
 // session returns a cluster's clients for the present case. New ones first go through half a round that doesn't count.

@@ -36,6 +36,8 @@ type cluster struct {
 	controller func(context.Context) (int32, error)
 	// topics counts those that were created, so that each gets a new name.
 	topics int
+	// These say which warm-ups a Kafka has had.
+	isWarm, isWarmForTransactions bool
 }
 
 type server struct {

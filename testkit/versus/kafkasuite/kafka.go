@@ -26,6 +26,7 @@ const javaFlags = "-Xms1G -Xmx1G -server -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -X
 var (
 	commonProperties = []string{
 		"min.insync.replicas=2",
+		"transaction.state.log.replication.factor=3", "transaction.state.log.min.isr=2", // as by default
 		"ssl.cipher.suites=TLS_AES_128_GCM_SHA256", // which Go chooses too; Java's choice is slower
 		"group.initial.rebalance.delay.ms=0",
 		"log.segment.delete.delay.ms=1000", // or a case's files would be deleted during the rounds of a later one

@@ -76,13 +76,30 @@ func (s *session) noteArrival(p place) {
 	}
 }
 
-// readAll lets a new consumer read the whole topic. Its handshakes aren't measured, because a real backlog is much longer than ours.
+// readAll lets a new consumer read the whole topic.
 func (s *session) readAll(spent *cost) error {
-	client, err := s.cluster.connect(s.hasTLS, kgo.WithHooks(&s.traffic))
+	client, err := s.connectReader(kgo.WithHooks(&s.traffic))
 	if err != nil {
 		return err
 	}
 	defer client.Close()
+	return spent.add(s.cluster, func() (int64, error) { return s.sent, s.readFrom(client, make([]int64, s.partitions)) })
+}
+
+// connectReader returns a client that has made its handshakes. They aren't measured, because a real backlog is much longer than ours.
+func (s *session) connectReader(options ...kgo.Opt) (*kgo.Client, error) {
+	client, err := s.cluster.connect(s.hasTLS, options...)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.greetLeaders(client); err != nil {
+		client.Close()
+		return nil, err
+	}
+	return client, nil
+}
+
+func (s *session) greetLeaders(client *kgo.Client) error {
 	leaders, err := s.awaitLeaders(client, 1)
 	if err != nil {
 		return err
@@ -94,7 +111,7 @@ func (s *session) readAll(spent *cost) error {
 			}
 		}
 	}
-	return spent.add(s.cluster, func() (int64, error) { return s.sent, s.readFrom(client, make([]int64, s.partitions)) })
+	return nil
 }
 
 // checkEnds reads the last record of a few partitions back.
@@ -114,17 +131,22 @@ func (s *session) checkEnds() error {
 
 // readFrom reads from an offset in each partition to the end.
 func (s *session) readFrom(client *kgo.Client, next []int64) error {
-	offsets := map[int32]kgo.Offset{}
-	for partition, offset := range next {
-		if offset < s.ends[partition] {
-			offsets[int32(partition)] = kgo.NewOffset().At(offset)
-		}
-	}
-	client.AddConsumePartitions(map[string]map[int32]kgo.Offset{s.topic: offsets})
+	s.assign(client, next)
 	for !slices.Equal(next, s.ends) {
 		if _, err := s.poll(client, next); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// assign lets a client consume each partition that has records from its offset on.
+func (s *session) assign(client *kgo.Client, from []int64) {
+	offsets := map[int32]kgo.Offset{}
+	for partition, offset := range from {
+		if offset < s.ends[partition] {
+			offsets[int32(partition)] = kgo.NewOffset().At(offset)
+		}
+	}
+	client.AddConsumePartitions(map[string]map[int32]kgo.Offset{s.topic: offsets})
 }

@@ -60,9 +60,13 @@ func (w *workload) record(p place) *kgo.Record {
 	return &kgo.Record{Partition: p.partition, Key: w.key(p), Value: append(value, body...)}
 }
 
+func belongsAt(r *kgo.Record, p place) bool {
+	return len(r.Value) >= payload.IDBytes && binary.BigEndian.Uint64(r.Value) == p.id()
+}
+
 // checkPlace fails if a record was acknowledged or read at another offset than its order demands.
 func checkPlace(r *kgo.Record) error {
-	if len(r.Value) < payload.IDBytes || binary.BigEndian.Uint64(r.Value) != placeOf(r).id() {
+	if !belongsAt(r, placeOf(r)) {
 		return fmt.Errorf("offset %d of partition %d has the record %.8x, which belongs elsewhere", r.Offset, r.Partition, r.Value)
 	}
 	return nil

@@ -17,7 +17,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
 )
 
-// A session is a new topic on one cluster, with its only producer and its groups.
+// A session is a new topic on one cluster, with its producers and its groups.
 type session struct {
 	setup
 	cluster *cluster
@@ -29,6 +29,9 @@ type session struct {
 	producer *kgo.Client
 	members  []*member
 	traffic  traffic
+	// Only workloads with transactions have these further producers.
+	transactors []*kgo.Client
+	empty       []*emptyProducer
 	// ends has the next offset of each partition, and sent is their sum.
 	ends []int64
 	sent int64
@@ -82,7 +85,13 @@ func (s *session) prepare() error {
 			return err
 		}
 	}
-	return s.sendToAll(max(s.backlogMiB<<20/payload.EventBytes/s.partitions, 1))
+	if err := s.sendToAll(max(s.backlogMiB<<20/payload.EventBytes/s.partitions, 1)); err != nil {
+		return err
+	}
+	if s.isTransactional {
+		return s.prepareTransactions()
+	}
+	return s.prepareEmptyProducers()
 }
 
 func (s *session) createTopic() error {
@@ -148,7 +157,8 @@ func (s *session) within(limit time.Duration, work func() error) error {
 }
 
 func (s *session) take(do round, length time.Duration) (sample runner.Sample, err error) {
-	err = s.within(length+patience, func() (err error) {
+	const perTransaction = 3 * time.Millisecond
+	err = s.within(length+patience+time.Duration(s.emptyTransactions)*perTransaction, func() (err error) {
 		sample, err = do(s, length)
 		return err
 	})
@@ -194,6 +204,12 @@ func (s *session) closeClients() {
 	s.producer.Close()
 	for _, m := range s.members {
 		m.client.Close()
+	}
+	for _, producer := range s.transactors {
+		producer.Close()
+	}
+	for _, p := range s.empty {
+		p.client.Close()
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"flag"
+	"maps"
 	"strconv"
 	"time"
 
@@ -41,6 +42,13 @@ type workload struct {
 	backlogMiB int
 	// isKeyed gives each record a key, and isImpatient gives the producer short timeouts.
 	isKeyed, isImpatient bool
+	// isTransactional gives each partition a transactional producer, which runs backlogTransactions before the first round.
+	isTransactional, abortsATenth bool
+	backlogTransactions           int64
+	// emptyProducers is the number of producers whose transactions have no records. If emptyTransactions is set, a round
+	// lasts until they have run that many.
+	emptyProducers    int
+	emptyTransactions int64
 }
 
 const (
@@ -61,11 +69,22 @@ var (
 	keyed         = workload{name: "keyed", partitions: 16, isKeyed: true, codec: kgo.Lz4Compression(), open: 16_000, groups: 1}
 	manyLogs      = workload{name: "partitions", partitions: 1000, codec: kgo.Lz4Compression(), linger: defaultLinger, open: 16_000, run: 1}
 	failover      = workload{name: "failover", partitions: 16, open: 16, isImpatient: true}
+
+	oneTransactor    = workload{name: "transactions/1", partitions: 1, isSmall: true, open: 1, isTransactional: true}
+	manyTransactors  = workload{name: "transactions/16", partitions: 16, isSmall: true, open: 16, isTransactional: true}
+	committedBacklog = workload{name: "transactions/read", partitions: 16, isSmall: true, open: 16, isTransactional: true, abortsATenth: true, backlogTransactions: 1000}
+	ledgerRate       = workload{name: "ledger/rate", partitions: 1, open: 1, emptyProducers: 128}
+	ledgerSize       = workload{name: "ledger/size", partitions: 1, open: 1, emptyProducers: 128, abortsATenth: true, emptyTransactions: 1_000_000}
 )
 
 var limits = map[string][]runner.Limit{
 	"backlog/tls":   {{Against: syncingKafka, AtLeast: 1.2}, {Against: defaultKafka, AtLeast: 1.2}},
 	"backlog/bytes": {{AtMost: 1.05}},
+
+	"transactions/1":          {{Against: defaultKafka, AtLeast: 2}},
+	"transactions/16":         {{Against: defaultKafka, AtLeast: 2}},
+	"transactions/read/ratio": {{AtLeast: 0.8}},
+	"ledger/size":             {{AtMost: 10}},
 }
 
 // Suite returns the suite "kafka".
@@ -97,11 +116,15 @@ func (b *bench) addFlags(flags *flag.FlagSet) {
 
 // cases ends with the failures, because a Kafka that was restarted is no longer warm.
 func (b *bench) cases(systems []string) (cases []runner.Case) {
+	once := func() int { return 1 }
 	add := func(c runner.Case, s setup, do round) {
 		measure := func(ctx context.Context, r runner.Round) (runner.Sample, error) { return b.measure(ctx, r, s, do) }
 		c.Measure = runner.Each(measure, systems...)
 		if s.workload != failover {
 			delete(c.Measure, fastKafka)
+		}
+		if s.emptyProducers > 0 { // Kafka has no ledger
+			maps.DeleteFunc(c.Measure, func(system string, _ runner.Measure) bool { return system != rivven })
 		}
 		c.Limits = limits[c.Name]
 		cases = append(cases, c)
@@ -113,12 +136,18 @@ func (b *bench) cases(systems []string) (cases []runner.Case) {
 		}
 		add(c, setup{workload: w}, w.round())
 		if w == backlog {
-			add(runner.Case{Name: "backlog/bytes", Unit: "count", Rounds: func() int { return 1 }}, setup{workload: w}, (*session).compareBytes)
+			add(runner.Case{Name: "backlog/bytes", Unit: "count", Rounds: once}, setup{workload: w}, (*session).compareBytes)
 		}
 		c.Name += "/tls"
 		c.Slow = w != backlog
 		add(c, setup{workload: w, hasTLS: true}, w.round())
 	}
+	for _, w := range []workload{oneTransactor, manyTransactors, committedBacklog} {
+		add(runner.Case{Name: w.name, Unit: "1/s", Per: "1,000 transactions", Slow: w == committedBacklog}, setup{workload: w}, w.round())
+	}
+	add(runner.Case{Name: "transactions/read/ratio", Unit: "count", Slow: true}, setup{workload: committedBacklog}, (*session).compareIsolations)
+	add(runner.Case{Name: ledgerRate.name, Unit: "1/s", Per: "1,000 transactions", Slow: true}, setup{workload: ledgerRate}, ledgerRate.round())
+	add(runner.Case{Name: ledgerSize.name, Unit: "MB", Slow: true, Rounds: once}, setup{workload: ledgerSize}, (*session).growLedger)
 	failures := func() int { return b.failures }
 	add(runner.Case{Name: "cut", Unit: "ms", Slow: true, Rounds: failures}, setup{workload: failover}, (*session).cut)
 	add(runner.Case{Name: "kill", Unit: "ms", Slow: true, Rounds: failures}, setup{workload: failover}, (*session).kill)
@@ -127,6 +156,12 @@ func (b *bench) cases(systems []string) (cases []runner.Case) {
 
 func (w workload) round() round {
 	switch {
+	case w.emptyProducers > 0:
+		return (*session).commitEmpty
+	case w.backlogTransactions > 0:
+		return (*session).readCommitted
+	case w.isTransactional:
+		return (*session).commit
 	case w.backlogMiB > 0:
 		return (*session).readBacklog
 	case w.isKeyed:

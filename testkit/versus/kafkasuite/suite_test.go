@@ -42,8 +42,28 @@ func TestAReaderNoticesEachWrongRecord(t *testing.T) {
 	}
 }
 
+func TestAReaderOfTransactionsNoticesEachWrongRecord(t *testing.T) {
+	for _, c := range []struct {
+		next, got             int64
+		skipsAborted, isRight bool
+	}{
+		{next: 5, got: 6, skipsAborted: true, isRight: true},
+		{next: 5, got: 5, isRight: true},
+		{next: 5, got: 5, skipsAborted: true},
+		{next: 5, got: 6},
+		{next: 6, got: 7, skipsAborted: true},
+		{next: 7, got: 6, skipsAborted: true},
+	} {
+		err := committedBacklog.checkTransaction(committedBacklog.record(place{0, c.got}), []int64{c.next}, c.skipsAborted)
+		if (err == nil) != c.isRight {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
+
 func TestOurNodesGoThroughEachSortOfCase(t *testing.T) {
-	samples := measureOnce(t, rivven, "one", "large", "backlog/bytes", "backlog/tls", "groups", "keyed", "kill", "cut")
+	samples := measureOnce(t, rivven, "one", "large", "backlog/bytes", "backlog/tls", "groups", "keyed",
+		"transactions/16", "transactions/read", "transactions/read/ratio", "ledger/rate", "kill", "cut")
 	if ratio := samples["backlog/bytes"].Value; ratio < 0.95 || ratio > 1.05 {
 		t.Errorf("a consumer gets %.2f bytes for each that was sent", ratio)
 	}

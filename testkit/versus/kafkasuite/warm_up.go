@@ -21,15 +21,17 @@ const (
 // warmUpMix mostly has small requests, because Java compiles a method after a number of calls.
 var warmUpMix = []setup{{smallBatches, true}, {keyed, false}, {backlog, true}, {threeGroups, false}, {smallBatches, false}, {largeBatches, false}, {oneCaller, false}}
 
+var transactionsMix = []setup{{manyTransactors, false}, {committedBacklog, false}, {manyTransactors, false}, {oneTransactor, false}}
+
 // warmUp lets Java compile the paths of producers, consumers and groups. It repeats the mix until its rate stops rising, but at most for limit.
-func warmUp(ctx context.Context, c *cluster, system string, limit time.Duration) error {
+func warmUp(ctx context.Context, c *cluster, system string, mix []setup, limit time.Duration) error {
 	if err := c.start(ctx); err != nil {
 		return err
 	}
 	began := time.Now()
 	var rates []float64
 	for !hasLevelled(rates) {
-		rate, err := warmUpPass(ctx, c, began.Add(limit))
+		rate, err := warmUpPass(ctx, c, mix, began.Add(limit))
 		if err != nil {
 			return err
 		}
@@ -49,13 +51,13 @@ func hasLevelled(rates []float64) bool {
 }
 
 // warmUpPass returns the geometric mean of the workloads' rates, or 0 if the time is over first.
-func warmUpPass(ctx context.Context, c *cluster, end time.Time) (float64, error) {
+func warmUpPass(ctx context.Context, c *cluster, mix []setup, end time.Time) (float64, error) {
 	product, count := 1.0, 0.0
-	for _, next := range warmUpMix {
+	for _, next := range mix {
 		if time.Now().After(end) {
 			return 0, nil
 		}
-		next.backlogMiB = min(next.backlogMiB, quickBacklogMiB)
+		next = next.withSmallBacklog()
 		s, err := beginSession(ctx, c, next)
 		if err != nil {
 			return 0, err

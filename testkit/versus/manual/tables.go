@@ -51,6 +51,16 @@ var tables = []table{
 		{name: "keyed", title: "median time to a group, at 2,000 keyed records a second", delays: "its p50 and p99"},
 		{name: "partitions", title: "producing to 1,000 partitions", bar: "1,000 partitions", against: kafkas},
 	}},
+	{"transactions", "kafka --for 1s", []column{ours, kafkas[1]}, []line{
+		{name: "transactions/1", title: "transactions of one producer"},
+		{name: "transactions/16", title: "transactions of 16 producers"},
+		{name: "transactions/read", title: "reading committed records"},
+		{name: "transactions/read/ratio", title: "that rate, divided by the one with `read_uncommitted`"},
+		{name: "ledger/rate", title: "commits of 128 producers without records"},
+	}},
+	{"ledger", "kafka", []column{ours}, []line{
+		{name: "ledger/size", title: "the most that a node's state files take during a million transactions, of which a tenth abort"},
+	}},
 	{"json", "topic --quick", []column{ours, withTCP, jetStream, compressing}, []line{
 		{name: "append/1x512/json", title: "one caller, batches of 512", bar: "JSON from one caller", against: []column{compressing}},
 		{name: "append/64x64/json", title: "64 callers, batches of 64", bar: "JSON from 64 callers", against: []column{compressing}},
