@@ -325,3 +325,31 @@ func TestAllKafkaClientsCommitAndAbort(t *testing.T) {
 	}
 	k.noPanics()
 }
+
+// librdkafka hangs if its group's coordinator leaves the metadata without having sent it away. Kafka's orderly stop avoids that.
+func TestAllKafkaClientsKeepTheirTransactionsThroughRestarts(t *testing.T) {
+	t.Parallel()
+	k := copying{kafkaHost: startKafkaHost(t, "")}
+	for i := range 6 {
+		c := &copier{topic: fmt.Sprint("librdkafka-", i), protocol: "classic", command: []string{kafkaPython(t), filepath.Join("testdata", "copier.py")}}
+		k.copiers = append(k.copiers, c)
+		k.createTopics(c.topic, c.topic+"-copy")
+		k.follow(c)
+		k.run(c)
+	}
+	stopFeeding := k.feedAll()
+	k.awaitCopies("the start")
+	for _, m := range k.members {
+		m.stop()
+		k.awaitCopies("an orderly stop")
+		k.startAndWait(m)
+	}
+	stopFeeding()
+	k.awaitCopiesOf(k.copiers[0].sent.Load(), "the last record")
+	for _, c := range k.copiers {
+		if failures := c.process.log.lines("failed "); len(failures) > 0 {
+			t.Errorf("%s has had %q", c.topic, failures)
+		}
+	}
+	k.noPanics()
+}

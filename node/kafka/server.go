@@ -182,6 +182,7 @@ func (s *server) watchUsage() {
 // Drain implements [kafkalink.Server].
 func (s *server) Drain(ctx context.Context) {
 	views := s.brokers.Current().ByListener // what the clients were told before the drain
+	s.groups.Dismiss(ctx)
 	s.brokers.Withdraw(s.Node)
 	var all sync.WaitGroup
 	for listener, view := range views {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/hupe1980/rivven-cluster/internal/ledger"
@@ -26,6 +27,11 @@ func (h *Handlers) TxnOffsetCommit(c *wire.Call, r *kmsg.TxnOffsetCommitRequest,
 	err := c.CheckTransactionalID(r.TransactionalID)
 	if err == nil {
 		err = checkGroup(c, r.Group)
+	}
+	view := h.Brokers.ForListener(c.ListenerIndex())
+	hasOthers := len(view.List) > 1 || !view.Has(view.Self.NodeID)
+	if err == nil && r.Version <= lastRememberingVersion && hasOthers && h.dismissal.sendsAway(r.TransactionalID) {
+		err = kerr.NotCoordinator
 	}
 	var valid []*groupspb.TopicOffsets
 	codes := make([][]kmsg.OffsetCommitResponseTopicPartition, len(r.Topics))
