@@ -539,6 +539,39 @@ func limitsOfTransactions(c *cluster) {
 	w.expect("too many at once", offsets(w.finish(other, true), most+1), kerr.InvalidCommitOffsetSize)
 }
 
+func TestTooManyOpenTransactions(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, nil)
+	c.create("orders", 1)
+	w, first, late := c.dial(0), c.transactional("first", false), c.transactional("late", false)
+	w.expect("the first transaction", first.produce("orders", 0, 0, "tea"), nil)
+	const connections = 50
+	var all sync.WaitGroup
+	for from := range connections {
+		own := c.dial(from % len(c.nodes))
+		all.Go(func() {
+			for i := 1 + from; i < ledger.MaxOpen && !t.Failed(); i += connections {
+				id := fmt.Sprint("producer-", i)
+				r := own.ask(initOf(id, 600_000)).(*kmsg.InitProducerIDResponse)
+				own.expect(id, txnProducer{id, r.ProducerID, r.ProducerEpoch, true}.addPartitions("orders", 0), nil)
+			}
+		})
+	}
+	all.Wait()
+
+	old := c.transactional("old", true)
+	w.expect("one too many in the old protocol", old.addPartitions("orders", 0), kerr.PolicyViolation)
+	refused := w.ask(late.produce("orders", 0, 0, "refused")).(*kmsg.ProduceResponse).Topics[0].Partitions[0]
+	wantCode(t, "one too many", refused.ErrorCode, kerr.PolicyViolation)
+	if refused.ErrorMessage == nil || !strings.Contains(*refused.ErrorMessage, "10000 open transactions") {
+		t.Errorf("the refusal doesn't name the limit: %+v", refused)
+	}
+	w.finish(first, true)
+	w.expect("a transaction in the free place", late.produce("orders", 0, 0, "milk"), nil)
+	w.finish(late, true)
+	w.expectCommitted("orders", "tea", "milk")
+}
+
 func eachBrokerListsItsOwnIDs(c *cluster) {
 	var want, got []string
 	for i := range 12 {

@@ -53,6 +53,38 @@ type bookkeeping struct {
 // requests and timeouts, among crashes, power cuts, pauses, cut networks and steps of clocks. A third of the seeds then destroy all disks and restore
 // a backup, and a third repair the ledger alone from one.
 func TestLogTransactions(t *testing.T) {
+	runBookkeeping(t, func(k *bookkeeping) {
+		ending := []func(){func() {}, k.restoreAll, k.repairLedger}[k.rand.IntN(3)]
+		k.start()
+		drills := []func(){k.crashCommitter, k.crashLedger, k.powerCut, k.cutOff, k.freeze, k.stepClock, k.electLeaders, k.abortOldest}
+		for i := 0; i < 4 && k.Failure() == nil; i++ {
+			k.saveFile(k.anyNode())
+			drills[k.rand.IntN(len(drills))]()
+			k.pause(3 * time.Second)
+		}
+		k.settle()
+		k.checkAll()
+		if k.Failure() == nil {
+			ending()
+		}
+	})
+}
+
+// Each node loses its disks in turn, so in the end no copy of the ledger or of a log is the one that was written.
+func TestLogTransactionsOutliveEveryDisk(t *testing.T) {
+	runBookkeeping(t, func(k *bookkeeping) {
+		k.start()
+		for _, n := range k.Nodes() {
+			k.replaceDisks(n)
+		}
+		k.settle()
+		k.checkAll()
+		losses := k.losses()
+		k.Require(effectAtOnce, len(losses) == 0, "the ledger reports the losses %v", losses)
+	})
+}
+
+func runBookkeeping(t *testing.T, script func(*bookkeeping)) {
 	await.Medium(t)
 	var k *bookkeeping
 	disk := func(h topic.Host) storage.Disk { return k.Node(int(h.Node)).AppDisk() }
@@ -71,19 +103,7 @@ func TestLogTransactions(t *testing.T) {
 		Setup: func(w *testkit.World) {
 			backups := &logBackups{World: w, rand: w.Rand("log transactions"), stored: memory.Bucket{}}
 			k = &bookkeeping{compaction: &compaction{logBackups: backups}, byNumber: map[uint64]*txn{}}
-			ending := []func(){func() {}, k.restoreAll, k.repairLedger}[k.rand.IntN(3)]
-			k.start()
-			drills := []func(){k.crashCommitter, k.crashLedger, k.powerCut, k.cutOff, k.freeze, k.stepClock, k.electLeaders, k.abortOldest}
-			for i := 0; i < 4 && w.Failure() == nil; i++ {
-				k.saveFile(k.anyNode())
-				drills[k.rand.IntN(len(drills))]()
-				k.pause(3 * time.Second)
-			}
-			k.settle()
-			k.checkAll()
-			if w.Failure() == nil {
-				ending()
-			}
+			script(k)
 		},
 	})
 }
@@ -155,6 +175,18 @@ func (k *bookkeeping) powerCut() {
 		n.Restart()
 	}
 	k.RunFor(6 * time.Second)
+}
+
+// replaceDisks returns once the node has its copies again.
+func (k *bookkeeping) replaceDisks(n *testkit.Node) {
+	n.Wipe()
+	n.WipeAppDisk()
+	k.pause(3 * time.Second)
+	n.Restart()
+	k.RunFor(40 * time.Second)
+	for _, name := range []string{entriesTopic, copiesTopic, briefTopic, balancesTopic} {
+		k.settled(name)
+	}
 }
 
 func (k *bookkeeping) freeze() {
