@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -56,6 +57,12 @@ func (k kafkaHost) awaitExactly(topic, format string, count int, check func(line
 // awaitOpenTransaction waits until a transaction has stored records in the first partition of a topic.
 func (k kafkaHost) awaitOpenTransaction(topic string) {
 	k.t.Helper()
+	k.awaitEnds("an open transaction in "+topic, topic, func(stable, stored int64) bool { return stable < stored })
+}
+
+// awaitEnds waits for a relation between the stable and the stored end of a topic's first partition.
+func (k kafkaHost) awaitEnds(what, topic string, holds func(stable, stored int64) bool) {
+	k.t.Helper()
 	client := k.clientOfAll()
 	end := func(ctx context.Context, isolation int8) int64 {
 		request := kmsg.ListOffsetsRequest{ReplicaID: -1, IsolationLevel: isolation, Topics: []kmsg.ListOffsetsRequestTopic{
@@ -67,9 +74,9 @@ func (k kafkaHost) awaitOpenTransaction(topic string) {
 		}
 		return answer.Topics[0].Partitions[0].Offset
 	}
-	k.until("an open transaction in "+topic, patience, func(ctx context.Context) error {
+	k.until(what, patience, func(ctx context.Context) error {
 		stored := end(ctx, 0)
-		if stable := end(ctx, 1); stable < 0 || stable >= stored {
+		if stable := end(ctx, 1); min(stable, stored) < 0 || !holds(stable, stored) {
 			return fmt.Errorf("the end is %d, and the stable end %d", stored, stable)
 		}
 		return nil
@@ -91,6 +98,15 @@ func (k kafkaHost) throughKillsInTransactions(output string, start func() kafkaP
 	program.kill()
 	start()
 	awaitResult()
+}
+
+// freezeBeyondTimeout stops a program in a transaction, as a long pause of its machine would, until that has timed out.
+func (k kafkaHost) freezeBeyondTimeout(program kafkaProcess, output string) {
+	k.t.Helper()
+	k.awaitOpenTransaction(output)
+	k.must(program.process.Signal(syscall.SIGSTOP))
+	k.awaitEnds("the end of the transaction", output, func(stable, stored int64) bool { return stable >= stored })
+	k.must(program.process.Signal(syscall.SIGCONT))
 }
 
 // Each word's counts must be 1, 2, 3 and so on. They pass a topic for repartitioning, a store and its changelog.
@@ -120,11 +136,15 @@ func TestKafkaProgramStreamsExactlyOnce(t *testing.T) {
 		})
 	}
 	folder := t.TempDir()
+	var app kafkaProcess
 	k.throughKillsInTransactions("counts", func() kafkaProcess {
 		// With an instance id, the successor needn't wait for the old session. The interval keeps transactions open for the kills.
-		return k.launchProcess(java, "testdata/WordCount.java", k.brokers, folder,
+		app = k.launchProcess(java, "testdata/WordCount.java", k.brokers, folder,
 			"processing.guarantee=exactly_once_v2", "group.instance.id=only", "commit.interval.ms=500")
+		return app
 	}, awaitCounts)
+	k.freezeBeyondTimeout(app, "counts")
+	awaitCounts()
 	total := stop()
 	awaitCounts()
 	if got := slices.Concat(new(k.valuesOf("counts", "read_committed"))[:]...); len(got) != words*total {

@@ -68,6 +68,7 @@ func (k kafkaHost) launch(command []string, args ...string) (log *output, stop f
 type kafkaProcess struct {
 	log        *output
 	stop, kill func()
+	process    *os.Process
 }
 
 func (k kafkaHost) launchProcess(command []string, args ...string) kafkaProcess {
@@ -96,7 +97,7 @@ func (k kafkaHost) launchProcess(command []string, args ...string) kafkaProcess 
 		k.must(cmd.Process.Kill())
 		wait()
 	}
-	return kafkaProcess{log, stop, kill}
+	return kafkaProcess{log, stop, kill, cmd.Process}
 }
 
 // feed produces lines of the form KEY:VALUE.
