@@ -21,6 +21,7 @@ var namedGoBlocks = map[string]int{
 	"docs/cluster/raft.md":            1,
 	"docs/cluster/membership.md":      2,
 	"docs/cluster/remote.md":          2,
+	"docs/cluster/transactions.md":    1,
 	"docs/cluster/from-protoactor.md": 1,
 	"docs/actors/README.md":           3,
 	"docs/actors/http.md":             1,
