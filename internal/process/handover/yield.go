@@ -2,7 +2,7 @@ package handover
 
 import "github.com/asynkron/protoactor-go/actor"
 
-// Work that must not run twice has to stop before its group's leadership moves. Every planned move, whoever has asked for it,
+// Work that must not run twice has to stop before its group's leadership moves. Every planned move, no matter who asked for it,
 // passes through the leading replica, so the replica asks the work's server first:
 //
 //	caller                 replica                  server

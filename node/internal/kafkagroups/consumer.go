@@ -185,7 +185,7 @@ func (g group) update(m *groupspb.Member, wanted *groupspb.Subscription, h *grou
 }
 
 // removeOverdue removes the members that have been revoking for longer than their rebalance timeouts. It needs no timer,
-// because whoever waits for their partitions sends heartbeats. The holder itself may not: franz-go sends none while its app blocks.
+// because the members that wait for those partitions send heartbeats. The holder may not: franz-go sends none while its app blocks.
 func (g group) removeOverdue() {
 	var overdue []*groupspb.Member
 	now := g.now()

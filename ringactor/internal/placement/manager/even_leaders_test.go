@@ -31,7 +31,7 @@ func TestEvenLeaders(t *testing.T) {
 	}
 }
 
-// Wherever the planner puts the replicas, and whoever leads now, the nodes' counts differ by at most one afterwards. Any of
+// Wherever the planner puts the replicas, and whichever nodes lead now, the nodes' counts differ by at most one afterwards. Any of
 // the planned moves may happen first, and they still come to an end.
 func TestPlannedReplicasAllowEvenLeaders(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {

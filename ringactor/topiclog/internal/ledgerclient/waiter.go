@@ -98,7 +98,7 @@ func (w *waiter) wake(ctx actor.Context, number uint64) {
 	delete(w.readers, number)
 }
 
-// watch asks for the next events, unless it is doing so or nobody waits. After a failure, the next reader starts it again.
+// watch asks for the next events if a reader waits and no request is open. After a failure, the next reader starts it again.
 func (w *waiter) watch(ctx actor.Context) {
 	if w.isWatching || len(w.readers) == 0 {
 		return

@@ -142,7 +142,7 @@ func (x *Batch) IsLarge() bool {
 		return false
 	}
 	total := 0
-	_ = x.Visit(func(event []byte) { total += len(event) }) // whoever reads a malformed batch gets the error
+	_ = x.Visit(func(event []byte) { total += len(event) }) // a malformed batch fails later, when it is read
 	return total > storage.MaxBytes
 }
 

@@ -113,7 +113,7 @@ type journal struct {
 	turn        latch           // opens when the last turn that was asked for has ended
 	backoffLeft int             // how many more requests to join are ignored
 
-	// The remaining fields belong to whoever has the turn. Callers get it one at a time, in the order of lineUp.
+	// The remaining fields belong to the caller that has the turn. Callers get it one at a time, in the order of lineUp.
 	file   files
 	header journalHeader
 	// head is the position after the last commit, counted through all laps. number counts the commits, so that a replay
