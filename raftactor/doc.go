@@ -18,7 +18,7 @@
 //     once, however often it is sent.
 //   - Queries and read indexes are linearizable on every replica, unless a query asks for a stale answer.
 //   - Messages of other nodes are checked before they have an effect. Refused ones are counted by reason.
-//   - A command that panics, or that this version doesn't know, halts the replica at its index. The node's other groups continue.
+//   - A command that panics, or whose type or fields this version doesn't know, halts the replica at its index. The node's other groups continue.
 //   - Every queue and table has a limit. Beyond it, requests fail with CODE_BUSY.
 //
 // Where to find what:

@@ -4,14 +4,10 @@ import (
 	"strings"
 	"testing"
 
-	"go.uber.org/zap"
-	"go.uber.org/zap/zaptest/observer"
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/raftactor/wire"
 )
 
 func TestRequestThatIsNotUTF8IsRefused(t *testing.T) {
@@ -64,42 +60,5 @@ func TestRefusalAtTheBudgetNamesWhatWorks(t *testing.T) {
 				t.Errorf("a delete works: %t", works)
 			}
 		})
-	}
-}
-
-func TestFollowerWarnsOfFieldsThatItDoesNotKnow(t *testing.T) {
-	core, logs := observer.New(zap.ErrorLevel)
-	w := newWorld(t, 84)
-	w.log = zap.New(core)
-	peers := peersOf([]*node{w.newNode(), w.newNode(), w.newNode()})
-	for _, n := range w.nodes {
-		n.start(peers)
-	}
-	leader, old := w.leader(), w.followers()[0]
-	w.filter = func(_, to int, m proto.Message) bool { return to != old.id }
-	leader.set("a", "1")
-
-	// The leader would refuse the field too, so the test adds it to the entries that the old replica is sent.
-	newer := text("set a 1")
-	newer.ProtoReflect().SetUnknown(protowire.AppendVarint(protowire.AppendTag(nil, 100, protowire.VarintType), 1))
-	leader.set("a", "1")
-	w.filter = func(from, to int, m proto.Message) bool {
-		step, ok := proto.Clone(m).(*wire.Step)
-		if !ok || to != old.id {
-			return true
-		}
-		for _, message := range step.GetMessages() {
-			for _, e := range message.GetEntries() {
-				if entry, err := wire.DecodeEntry(e.GetData()); err == nil && entry.HasCommand {
-					e.Data = wire.AppendEntry(nil, entry.Origin, entry.Number, nil, consensus.Pack(newer))
-				}
-			}
-		}
-		w.After(netLatency, func() { old.arrive(w.nodes[from-1], actors.Default, old.group.Id, step, nil) })
-		return false
-	}
-	w.agree(w.nodes...)
-	if warnings := logs.FilterMessageSnippet("fields that this program doesn't know").Len(); warnings != 1 {
-		t.Errorf("got %d warnings, want one", warnings)
 	}
 }

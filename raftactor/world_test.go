@@ -37,6 +37,8 @@ type world struct {
 	oversized int           // messages that no frame of the remote holds, lost
 	log       *zap.Logger
 
+	beforeTurn func(*sim.Host) // called before an actor of that host handles a message
+
 	entries map[uint64]string // what was applied at an index, on whichever node came first
 	leaders map[uint64]uint64 // by term
 }
@@ -52,7 +54,7 @@ func newWorld(t testing.TB, seed uint64) *world {
 		t: t, cut: map[[2]int]bool{}, classes: map[string]time.Duration{},
 		entries: map[uint64]string{}, leaders: map[uint64]uint64{}, log: zap.NewNop(),
 	}
-	w.World = sim.New(sim.Config{Seed: seed, AllowPanics: true, TurnTime: w.turnTime})
+	w.World = sim.New(sim.Config{Seed: seed, AllowPanics: true, TurnTime: w.turnTime, BeforeTurn: w.noteTurn})
 	w.rng = w.SeededRand("test")
 	if os.Getenv("RAFT_LOG") != "" {
 		w.log, _ = zap.NewDevelopment(zap.AddStacktrace(zap.FatalLevel))
@@ -61,6 +63,12 @@ func newWorld(t testing.TB, seed uint64) *world {
 	crand.Reader = rand.NewChaCha8([32]byte{byte(seed)})
 	t.Cleanup(func() { crand.Reader = real })
 	return w
+}
+
+func (w *world) noteTurn(h *sim.Host, _ string, _ any) {
+	if w.beforeTurn != nil {
+		w.beforeTurn(h)
+	}
 }
 
 func (w *world) turnTime(h *sim.Host, actor string) time.Duration {

@@ -18,6 +18,7 @@ type Entry struct {
 }
 
 // Machine is the replicated state machine of a group. One actor calls its methods, one at a time and in the order of the log. Each start of the group creates a new machine.
+// A replica halts at a command with a field that its program neither knows nor has reserved, and at a snapshot from after it.
 // A machine that also implements [Checker] can keep commands out of the log.
 type Machine interface {
 	// Apply applies a command to the state and returns its result, which may be nil. It must be deterministic: the same state and entry give the same result on

@@ -95,7 +95,7 @@ func runApplier(messages ...any) *outcome {
 	w.NewHost("n1:1").Boot().Root.Spawn(actor.PropsFromFunc(func(ctx actor.Context) {
 		switch m := ctx.Message().(type) {
 		case *actor.Started:
-			a := &applier{instance: ownInstance, machine: o.machine, sessions: newSessions(), evicted: actors.NoMetrics.Counter("", "")}
+			a := &applier{instance: ownInstance, machine: o.machine, sessions: newSessions(), used: usedFields{}, evicted: actors.NoMetrics.Counter("", "")}
 			a.checkpoints.base, a.ahead.pool.Width = &stored.Version{}, fetchWidth
 			pid, _ := ctx.SpawnNamed(actor.PropsFromProducer(func() actor.Actor { return a }), "apply")
 			for _, message := range messages {

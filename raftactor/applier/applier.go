@@ -9,7 +9,6 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 	"go.etcd.io/raft/v3/raftpb"
-	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 
@@ -37,6 +36,7 @@ type applier struct {
 	factory  func() consensus.Machine
 	machine  consensus.Machine
 	sessions *sessions
+	used     usedFields
 	instance uint64
 	index    uint64
 	term     uint64
@@ -47,9 +47,6 @@ type applier struct {
 	evicted  actors.Counter
 	crashes  *crashes.Guard // nil for the metadata
 	measured Usage          // after the last batch
-	// newerCommands logs the first command with fields that this program doesn't know. It is nil after that, and for the
-	// metadata, which has feature levels instead.
-	newerCommands *zap.Logger
 
 	checkpoints checkpoints
 
@@ -101,7 +98,6 @@ func (a *applier) handle(ctx actor.Context, message any) bool {
 		if a.group != actors.GroupMeta {
 			a.crashes = crashes.Of(ctx.ActorSystem())
 			a.crashes.Watch()
-			a.newerCommands = actors.Of(ctx).Log()
 		}
 		a.begin(ctx, m)
 	case *Restore:
@@ -196,6 +192,7 @@ func (a *applier) load(ctx actor.Context, ref *logstore.SnapshotRef) bool {
 
 func (a *applier) restore(ref *logstore.SnapshotRef) error {
 	a.machine, a.sessions = a.factory(), newSessions()
+	a.used = usedFields{}
 	var err error
 	if fault := stored.Catch(func() { err = a.restoreState(ref) }); fault != nil || err != nil {
 		return cmp.Or(fault, err)
@@ -299,14 +296,20 @@ func (a *applier) command(r *Result, id *consensus.ProposalID, packed wire.Comma
 	if err != nil {
 		return err
 	}
-	if r.Origin != a.instance { // otherwise this replica has checked it as the leader
-		a.warnOfUnknownFields(command, index)
+	runsApp := a.runsApp()
+	if runsApp && r.Origin != a.instance { // otherwise this replica has checked it as the leader
+		if err := checkFields(command); err != nil {
+			return err
+		}
 	}
 	entry := consensus.Entry{Group: a.group, Index: index, Term: r.Entry.GetTerm(), ID: id, Command: command}
 	// The result is packed only if it may be sent: by the proposer's replica, or by any replica when a session repeats the command.
 	value, out, refusal, err := a.call(entry, s != nil || r.Origin == a.instance)
 	if errors.Is(err, consensus.ErrHalt) || errors.Is(err, checkpoint.ErrPostponed) {
 		return fmt.Errorf("%s: %w", packed.URL, err)
+	}
+	if runsApp && err == nil { // a refused command leaves no trace in the state
+		a.used.addCommand(command)
 	}
 	r.Applied, r.Event = true, consensus.Applied{Entry: entry, Result: value, Err: err}
 	if v, ok := a.machine.(consensus.Viewer); ok {

@@ -3,12 +3,10 @@ package applier
 import (
 	"fmt"
 
-	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
 )
 
 // CheckCommand decodes a command, or returns the reason why no replica could apply it. Such a command in the log would halt every replica, at every
@@ -32,18 +30,4 @@ func CheckCommand(checker consensus.Checker, packed *anypb.Any) (command proto.M
 		return nil, consensus.FailedFrom(err)
 	}
 	return command, nil
-}
-
-// warnOfUnknownFields reports a command that a leader with a newer program has admitted. The replica still applies it,
-// because only the app knows whether the new field matters.
-func (a *applier) warnOfUnknownFields(command proto.Message, index uint64) {
-	if a.newerCommands == nil {
-		return
-	}
-	if _, ours := a.machine.(stored.Machine); ours || !consensus.HasUnknownFields(command) {
-		return
-	}
-	a.newerCommands.Named("raft").Error("a command has fields that this program doesn't know, so its state may differ from that of newer replicas",
-		zap.String("group", a.group), zap.Uint64("index", index), zap.String("type", string(proto.MessageName(command))))
-	a.newerCommands = nil
 }

@@ -66,7 +66,7 @@ func (a *applier) restoreState(ref *logstore.SnapshotRef) error {
 
 // importSnapshot makes a checkpoint of the machine's data in a snapshot, and continues from it.
 func (a *applier) importSnapshot(m stored.Machine, ref *logstore.SnapshotRef, in io.Reader) error {
-	prefix, err := encodePrefix(a.sessions.encode())
+	prefix, err := encodePrefix(a.table())
 	if err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func (a *applier) importSnapshot(m stored.Machine, ref *logstore.SnapshotRef, in
 
 func (a *applier) prepareCheckpoint(m stored.Machine) (*checkpoint.Commit, error) {
 	a.settle()
-	prefix, err := encodePrefix(a.sessions.encode())
+	prefix, err := encodePrefix(a.table())
 	if err != nil {
 		return nil, err
 	}

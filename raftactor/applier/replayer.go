@@ -104,7 +104,7 @@ func (r *Replayer) WriteTo(w io.Writer) (n int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	snapshot := &snapshotData{sessions: r.applier.sessions.encode(), machine: data}
+	snapshot := &snapshotData{sessions: r.applier.table(), machine: data}
 	if fault := stored.Catch(func() { n, err = snapshot.WriteTo(w) }); fault != nil {
 		return n, fault
 	}

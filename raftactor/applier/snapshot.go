@@ -8,6 +8,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
 	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
@@ -29,6 +30,13 @@ const (
 type snapshotData struct {
 	sessions *wire.SessionTable
 	machine  io.WriterTo
+}
+
+// table returns a copy of what a snapshot contains beside the state machine's data.
+func (a *applier) table() *wire.SessionTable {
+	table := a.sessions.encode()
+	table.UsedFields = a.used.encode()
+	return table
 }
 
 // encodePrefix returns all that comes before the state machine's data.
@@ -75,7 +83,7 @@ func (a *applier) capture(ctx actor.Context) {
 		out.Err = err
 		return
 	}
-	out.Data = &snapshotData{sessions: a.sessions.encode(), machine: data}
+	out.Data = &snapshotData{sessions: a.table(), machine: data}
 }
 
 // read restores sessions and state machine from a snapshot's file.
@@ -104,7 +112,7 @@ func (a *applier) read(ref *logstore.SnapshotRef) (err error) {
 	return a.machine.Restore(in)
 }
 
-// readPrefix restores the sessions from the start of so many bytes.
+// readPrefix restores the sessions and the used fields from the start of so many bytes.
 func (a *applier) readPrefix(in io.Reader, bytes uint64) error {
 	head := make([]byte, len(snapshotMagic)+4)
 	if _, err := io.ReadFull(in, head); err != nil {
@@ -126,5 +134,9 @@ func (a *applier) readPrefix(in io.Reader, bytes uint64) error {
 		return fmt.Errorf("session table: %w", err)
 	}
 	a.sessions = decodeSessions(table)
-	return nil
+	a.used = decodeUsedFields(table.GetUsedFields())
+	if !a.runsApp() {
+		return nil
+	}
+	return a.used.check(protoregistry.GlobalTypes)
 }

@@ -803,8 +803,10 @@ func (x *SnapshotHandle) GetPeers() []byte {
 
 // SessionTable contains the client sessions. In a snapshot it precedes the data of the state machine.
 type SessionTable struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Sessions      []*SessionState        `protobuf:"bytes,1,rep,name=sessions,proto3" json:"sessions,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Sessions []*SessionState        `protobuf:"bytes,1,rep,name=sessions,proto3" json:"sessions,omitempty"`
+	// Of all commands that an app's state machine has applied, sorted. Versions that lack the list ignore it.
+	UsedFields    []*UsedField `protobuf:"bytes,2,rep,name=used_fields,json=usedFields,proto3" json:"used_fields,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -846,6 +848,76 @@ func (x *SessionTable) GetSessions() []*SessionState {
 	return nil
 }
 
+func (x *SessionTable) GetUsedFields() []*UsedField {
+	if x != nil {
+		return x.UsedFields
+	}
+	return nil
+}
+
+// UsedField is a field that a command has had. Without a message and a number, it stands for the command itself.
+type UsedField struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The full name of the message that declares the field.
+	Message string `protobuf:"bytes,1,opt,name=message,proto3" json:"message,omitempty"`
+	Number  int32  `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
+	// The full name of the messages in the field, if it contains any.
+	Contains      string `protobuf:"bytes,3,opt,name=contains,proto3" json:"contains,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UsedField) Reset() {
+	*x = UsedField{}
+	mi := &file_raftactor_wire_raft_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UsedField) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UsedField) ProtoMessage() {}
+
+func (x *UsedField) ProtoReflect() protoreflect.Message {
+	mi := &file_raftactor_wire_raft_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UsedField.ProtoReflect.Descriptor instead.
+func (*UsedField) Descriptor() ([]byte, []int) {
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *UsedField) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *UsedField) GetNumber() int32 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *UsedField) GetContains() string {
+	if x != nil {
+		return x.Contains
+	}
+	return ""
+}
+
 type SessionState struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -860,7 +932,7 @@ type SessionState struct {
 
 func (x *SessionState) Reset() {
 	*x = SessionState{}
-	mi := &file_raftactor_wire_raft_proto_msgTypes[11]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -872,7 +944,7 @@ func (x *SessionState) String() string {
 func (*SessionState) ProtoMessage() {}
 
 func (x *SessionState) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_wire_raft_proto_msgTypes[11]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -885,7 +957,7 @@ func (x *SessionState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionState.ProtoReflect.Descriptor instead.
 func (*SessionState) Descriptor() ([]byte, []int) {
-	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{11}
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *SessionState) GetId() uint64 {
@@ -929,7 +1001,7 @@ type StoredResult struct {
 
 func (x *StoredResult) Reset() {
 	*x = StoredResult{}
-	mi := &file_raftactor_wire_raft_proto_msgTypes[12]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -941,7 +1013,7 @@ func (x *StoredResult) String() string {
 func (*StoredResult) ProtoMessage() {}
 
 func (x *StoredResult) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_wire_raft_proto_msgTypes[12]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -954,7 +1026,7 @@ func (x *StoredResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredResult.ProtoReflect.Descriptor instead.
 func (*StoredResult) Descriptor() ([]byte, []int) {
-	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{12}
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *StoredResult) GetSequence() uint64 {
@@ -993,7 +1065,7 @@ type LogEntry_OpenSession struct {
 
 func (x *LogEntry_OpenSession) Reset() {
 	*x = LogEntry_OpenSession{}
-	mi := &file_raftactor_wire_raft_proto_msgTypes[13]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1005,7 +1077,7 @@ func (x *LogEntry_OpenSession) String() string {
 func (*LogEntry_OpenSession) ProtoMessage() {}
 
 func (x *LogEntry_OpenSession) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_wire_raft_proto_msgTypes[13]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1083,9 +1155,15 @@ const file_raftactor_wire_raft_proto_rawDesc = "" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x1a\n" +
 	"\bchecksum\x18\x03 \x01(\x04R\bchecksum\x12\x14\n" +
-	"\x05peers\x18\x04 \x01(\fR\x05peers\"H\n" +
+	"\x05peers\x18\x04 \x01(\fR\x05peers\"\x84\x01\n" +
 	"\fSessionTable\x128\n" +
-	"\bsessions\x18\x01 \x03(\v2\x1c.rivven.raft.v1.SessionStateR\bsessions\"\x80\x01\n" +
+	"\bsessions\x18\x01 \x03(\v2\x1c.rivven.raft.v1.SessionStateR\bsessions\x12:\n" +
+	"\vused_fields\x18\x02 \x03(\v2\x19.rivven.raft.v1.UsedFieldR\n" +
+	"usedFields\"Y\n" +
+	"\tUsedField\x12\x18\n" +
+	"\amessage\x18\x01 \x01(\tR\amessage\x12\x16\n" +
+	"\x06number\x18\x02 \x01(\x05R\x06number\x12\x1a\n" +
+	"\bcontains\x18\x03 \x01(\tR\bcontains\"\x80\x01\n" +
 	"\fSessionState\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04used\x18\x02 \x01(\x04R\x04used\x12\x14\n" +
@@ -1110,7 +1188,7 @@ func file_raftactor_wire_raft_proto_rawDescGZIP() []byte {
 }
 
 var file_raftactor_wire_raft_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_raftactor_wire_raft_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_raftactor_wire_raft_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_raftactor_wire_raft_proto_goTypes = []any{
 	(Survey_Hop)(0),              // 0: rivven.raft.v1.Survey.Hop
 	(*Step)(nil),                 // 1: rivven.raft.v1.Step
@@ -1124,37 +1202,39 @@ var file_raftactor_wire_raft_proto_goTypes = []any{
 	(*AddressBook)(nil),          // 9: rivven.raft.v1.AddressBook
 	(*SnapshotHandle)(nil),       // 10: rivven.raft.v1.SnapshotHandle
 	(*SessionTable)(nil),         // 11: rivven.raft.v1.SessionTable
-	(*SessionState)(nil),         // 12: rivven.raft.v1.SessionState
-	(*StoredResult)(nil),         // 13: rivven.raft.v1.StoredResult
-	(*LogEntry_OpenSession)(nil), // 14: rivven.raft.v1.LogEntry.OpenSession
-	(*raftpb.Message)(nil),       // 15: raftpb.Message
-	(*consensus.ProposalID)(nil), // 16: rivven.consensus.v1.ProposalID
-	(*anypb.Any)(nil),            // 17: google.protobuf.Any
-	(*consensus.Peer)(nil),       // 18: rivven.consensus.v1.Peer
-	(*consensus.Failed)(nil),     // 19: rivven.consensus.v1.Failed
+	(*UsedField)(nil),            // 12: rivven.raft.v1.UsedField
+	(*SessionState)(nil),         // 13: rivven.raft.v1.SessionState
+	(*StoredResult)(nil),         // 14: rivven.raft.v1.StoredResult
+	(*LogEntry_OpenSession)(nil), // 15: rivven.raft.v1.LogEntry.OpenSession
+	(*raftpb.Message)(nil),       // 16: raftpb.Message
+	(*consensus.ProposalID)(nil), // 17: rivven.consensus.v1.ProposalID
+	(*anypb.Any)(nil),            // 18: google.protobuf.Any
+	(*consensus.Peer)(nil),       // 19: rivven.consensus.v1.Peer
+	(*consensus.Failed)(nil),     // 20: rivven.consensus.v1.Failed
 }
 var file_raftactor_wire_raft_proto_depIdxs = []int32{
-	15, // 0: rivven.raft.v1.Step.messages:type_name -> raftpb.Message
+	16, // 0: rivven.raft.v1.Step.messages:type_name -> raftpb.Message
 	2,  // 1: rivven.raft.v1.Step.quiesce:type_name -> rivven.raft.v1.Quiesce
 	3,  // 2: rivven.raft.v1.Step.survey:type_name -> rivven.raft.v1.Survey
 	4,  // 3: rivven.raft.v1.Step.state:type_name -> rivven.raft.v1.StateDigest
 	0,  // 4: rivven.raft.v1.Survey.hop:type_name -> rivven.raft.v1.Survey.Hop
 	6,  // 5: rivven.raft.v1.NodeHeartbeat.steps:type_name -> rivven.raft.v1.GroupStep
 	1,  // 6: rivven.raft.v1.GroupStep.step:type_name -> rivven.raft.v1.Step
-	16, // 7: rivven.raft.v1.LogEntry.id:type_name -> rivven.consensus.v1.ProposalID
-	17, // 8: rivven.raft.v1.LogEntry.command:type_name -> google.protobuf.Any
-	14, // 9: rivven.raft.v1.LogEntry.open_session:type_name -> rivven.raft.v1.LogEntry.OpenSession
-	18, // 10: rivven.raft.v1.ChangeContext.peers:type_name -> rivven.consensus.v1.Peer
-	18, // 11: rivven.raft.v1.AddressBook.peers:type_name -> rivven.consensus.v1.Peer
-	12, // 12: rivven.raft.v1.SessionTable.sessions:type_name -> rivven.raft.v1.SessionState
-	13, // 13: rivven.raft.v1.SessionState.results:type_name -> rivven.raft.v1.StoredResult
-	17, // 14: rivven.raft.v1.StoredResult.result:type_name -> google.protobuf.Any
-	19, // 15: rivven.raft.v1.StoredResult.refusal:type_name -> rivven.consensus.v1.Failed
-	16, // [16:16] is the sub-list for method output_type
-	16, // [16:16] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	17, // 7: rivven.raft.v1.LogEntry.id:type_name -> rivven.consensus.v1.ProposalID
+	18, // 8: rivven.raft.v1.LogEntry.command:type_name -> google.protobuf.Any
+	15, // 9: rivven.raft.v1.LogEntry.open_session:type_name -> rivven.raft.v1.LogEntry.OpenSession
+	19, // 10: rivven.raft.v1.ChangeContext.peers:type_name -> rivven.consensus.v1.Peer
+	19, // 11: rivven.raft.v1.AddressBook.peers:type_name -> rivven.consensus.v1.Peer
+	13, // 12: rivven.raft.v1.SessionTable.sessions:type_name -> rivven.raft.v1.SessionState
+	12, // 13: rivven.raft.v1.SessionTable.used_fields:type_name -> rivven.raft.v1.UsedField
+	14, // 14: rivven.raft.v1.SessionState.results:type_name -> rivven.raft.v1.StoredResult
+	18, // 15: rivven.raft.v1.StoredResult.result:type_name -> google.protobuf.Any
+	20, // 16: rivven.raft.v1.StoredResult.refusal:type_name -> rivven.consensus.v1.Failed
+	17, // [17:17] is the sub-list for method output_type
+	17, // [17:17] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_raftactor_wire_raft_proto_init() }
@@ -1172,7 +1252,7 @@ func file_raftactor_wire_raft_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_raftactor_wire_raft_proto_rawDesc), len(file_raftactor_wire_raft_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   14,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

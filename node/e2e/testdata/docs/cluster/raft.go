@@ -11,11 +11,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/raftnode"
 )
 
-func _(e consensus.Entry) (proto.Message, error) {
-	// insert: if consensus.HasUnknownFields(
-	return nil, nil
-}
-
 func _(ctx context.Context, n *raftnode.Node, claim proto.Message) {
 	// insert: var errTaken =
 }
