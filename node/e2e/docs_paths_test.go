@@ -30,6 +30,7 @@ var releasedPages = []string{
 	"docs/operate/overload.md",
 	"docs/operate/partitions.md",
 	"docs/operate/recovery.md",
+	"docs/operate/transactions.md",
 	"docs/overload.md",
 	"docs/partitions.md",
 	"docs/reference/recovery-rules.md",
@@ -54,7 +55,8 @@ RivvenTopicCopyDamaged RivvenTopicDiskLow RivvenTopicEventsLost RivvenTopicExpir
 RivvenTopicReplicaBehind RivvenTopicRetentionOff RivvenTopicUndeclared RivvenTransactionInDoubt RivvenTransactionsTorn
 RivvenUniqueDuplicates RivvenUniqueMissing RivvenUniqueStale RivvenVersionsDiffer RivvenVotersMissing RivvenWipeOverdue
 RivvenBackupShort RivvenKafkaGroupStopped RivvenCleanerStalled RivvenKafkaClientsRefused RivvenKafkaGroupFallsBehind
-RivvenKafkaGroupsLimit RivvenKafkaNodeLimit RivvenTokensDiffer
+RivvenKafkaGroupsLimit RivvenKafkaNodeLimit RivvenTokensDiffer RivvenFileRefused RivvenLogDiskSlow
+RivvenRecordsHidden RivvenLedgerSearching RivvenReadersHeldBack
 `
 
 // checkPaths checks that the paths which releases have given to their users still lead somewhere, and

@@ -44,6 +44,7 @@ var releases = []release{
 	{commit: "03f3ce3", level: 9, kills: killPointsOf8e39378},
 	{commit: "7ff82bd", level: 10, kills: killPointsOf8e39378},
 	{commit: "b1634619", level: 11, kills: killPointsOf8e39378},
+	{commit: "09e5ea3f", level: 12, kills: killPointsOf8e39378},
 }
 
 func (r release) hasSagas() bool  { return r.level >= 4 }
@@ -66,6 +67,9 @@ func (r release) hasKafka() bool { return r.level >= 10 }
 
 // hasCompaction reports whether the release has compacted topics, and keeps Kafka's batches as they come.
 func (r release) hasCompaction() bool { return r.level >= 11 }
+
+// hasTransactions reports whether the release has the ledger, the newer group protocol, large batches and PerPartition.
+func (r release) hasTransactions() bool { return r.level >= 12 }
 
 // enableParts lets the app run internal/app/sagas.go and topics.go, if the release is tested with them.
 func (c *appCluster) enableParts(r release) {
