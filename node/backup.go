@@ -11,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/backups/logretention"
 	"github.com/hupe1980/rivven-cluster/internal/backups/packing"
 	"github.com/hupe1980/rivven-cluster/node/internal/backup"
+	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
 // ReadBackup asks the node's actor for the next [BackupPart] of a backup of the whole cluster. It is
@@ -18,8 +19,8 @@ import (
 // each further request has the ID of the part before. Local message.
 //
 // The first request may set Partial, to leave out the groups of kinds that can't be read, and Timeout,
-// which is how long the backup waits without progress (10 s by default). With Logs, the backup also contains
-// the logs of the topics that have the setting log.backup=true.
+// which is how long the backup waits without progress (10 s by default). The backup contains the logs of all topics
+// that lack the setting log.backup=false, unless the request sets WithoutLogs.
 type ReadBackup = backup.Next
 
 // BackupPart answers [ReadBackup]. Its Snapshot begins a group, whose data follows in the Data of
@@ -89,5 +90,6 @@ func (r *root) spawnBackup(ctx actor.Context) error {
 	r.node.system.Extensions.Register(logretention.New(opts.backups != nil))
 	return r.spawn(ctx, backup.Props(backup.Config{
 		NodeID: r.node.cfg.ID, Store: r.node.Store(), Group: opts.group, HoldsMetadata: opts.components.ring, ClusterID: r.node.ClusterID, Schedule: opts.backups,
+		IsOwnTopic: func(topic string) bool { return ringactor.IsStoredByApp(opts.kinds, topic) },
 	}), nil, backup.Name)
 }

@@ -56,6 +56,14 @@ func declarations(kinds []Kind) (all []topichost.Declaration) {
 	return all
 }
 
+// IsStoredByApp is for package node, and apps don't need it. It reports whether some kinds declare a topic, and keep its data
+// in anything but topiclog.Files.
+func IsStoredByApp(kinds []Kind, topic string) bool {
+	declared := declarations(kinds)
+	i := slices.IndexFunc(declared, func(d topichost.Declaration) bool { return metadata.MatchTopic(d.Pattern, topic) })
+	return i >= 0 && declared[i].Files == nil
+}
+
 // warnOfUntracked names the topics that match a pattern of [Topics], but belong to partition actors.
 func warnOfUntracked(log *zap.Logger, kinds []Kind) {
 	declared := declarations(kinds)

@@ -104,7 +104,7 @@ func (n *Node) beginBackup() *inside.Backup {
 
 // readBackup reads a backup to its end, and joins the parts of each group.
 func (n *Node) readBackup(id uint64, groups []*node.BackupPart, end func([]*node.BackupPart, error)) {
-	n.Request(actors.NameNode, &node.ReadBackup{ID: id}, 20*time.Second, func(answer any, err error) {
+	n.Request(actors.NameNode, &node.ReadBackup{ID: id, WithoutLogs: true}, 20*time.Second, func(answer any, err error) {
 		part, ok := answer.(*node.BackupPart)
 		switch {
 		case !ok:

@@ -42,7 +42,7 @@ func (s backupHandlers) getBackup(w http.ResponseWriter, r *http.Request) error 
 	}
 	head := recovery.Header{ClusterID: s.cfg.Self.ClusterID(), ClusterName: s.cfg.Self.ClusterName, NodeID: s.cfg.Self.ID, Created: time.Now().UTC()}
 	out := &backupWriter{w: w, control: http.NewResponseController(w)}
-	pid, request := s.backupActor(), backup.Next{Partial: partial, Timeout: s.cfg.RequestTimeout, Logs: true}
+	pid, request := s.backupActor(), backup.Next{Partial: partial, Timeout: s.cfg.RequestTimeout}
 	defer func() { s.cfg.System.Root.Send(pid, &backup.Cancel{ID: request.ID}) }()
 	parts := &backupParts{part: &backup.Part{}, ask: func() (*backup.Part, error) {
 		ctx, cancel := context.WithTimeout(r.Context(), backupStall)

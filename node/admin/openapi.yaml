@@ -3766,7 +3766,7 @@ components:
         missing: {type: integer, minimum: 0, description: '`missing` counts the events that the short logs lack, as far as their ends were known.'}
       type: object
       required: [topic, logs, events, bytes]
-      description: BackupTopic describes what a restore point contains of a topic with the setting log.backup=true.
+      description: BackupTopic describes what a restore point contains of a topic.
     BackupUpload:
       properties:
         bytes: {type: integer}

@@ -33,7 +33,7 @@ func (s statusHandlers) getStatus(_ http.ResponseWriter, r *http.Request) (*clie
 		Zones: o.view.Zones(), BalancePaused: o.view.BalancePaused(),
 	}
 	status.Backup, _ = backend.AskReplica[*client.BackupStatus](r.Context(), s.backend, backupHandlers(s).backupActor(), &backup.GetStatus{}) // the status is wanted most when parts fail
-	status.Notes = o.view.Notes(status.Backup != nil)
+	status.Notes = o.view.Notes()
 	draining := map[uint64]bool{}
 	for _, n := range o.nodes {
 		draining[n.GetNodeId()] = n.GetDrain()

@@ -88,13 +88,3 @@ func TestCommandsReadTheSameTimes(t *testing.T) {
 		}
 	}
 }
-
-func TestVerifySaysThatLogsAreMissing(t *testing.T) {
-	dir := t.TempDir()
-	shop, expect := withUnreadEvent(t)
-	shop.DeployWithBackups(dir, topiclog.Topics("*", topiclog.Files("events")))
-	nextPoint(t, shop)
-	t.Chdir(dir)
-	expect("backup verify .", 0, "is intact", `"orders"`, "only the logs of topics with log.backup=true")
-	expect("backup verify . -o json", 0, `"tracked_topics"`)
-}

@@ -114,7 +114,7 @@ func TestTrackedTopicsThroughDeploymentAndRestore(t *testing.T) {
 	}
 	o := &operator{t: t, kind: app.Kind("l*")}
 	stop := o.start("run", "--config", config)
-	for _, line := range []string{"wait", "topics create log --replication-factor 1", "topics create plain --replication-factor 1", "wait"} {
+	for _, line := range []string{"wait", "topics create log --replication-factor 1 --set log.backup=false", "topics create plain --replication-factor 1", "wait"} {
 		o.sees(line, 0, "")
 	}
 	o.sees("backup save "+backup, 0, `only the metadata of 1 tracked topic, such as "log"`)

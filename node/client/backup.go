@@ -56,7 +56,7 @@ type BackupLogs struct {
 	Topics []BackupTopic `json:"topics"`
 }
 
-// BackupTopic describes what a restore point contains of a topic with the setting log.backup=true.
+// BackupTopic describes what a restore point contains of a topic.
 type BackupTopic struct {
 	Topic string `json:"topic"`
 	// Logs is the number of its partitions.

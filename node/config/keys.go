@@ -76,7 +76,7 @@ var settings = []setting{
 
 	{"logs.topics", func(c *Config) any { return &c.Logs.Topics }, "The pattern of the topics whose events this node stores. Default: none, but \"*\" if kafka.bind_address\nis set and the program declares no topics itself.", "\"*\""},
 	{"logs.dir", func(c *Config) any { return &c.Logs.Dir }, "The folder of those events. A relative path begins in data_dir. Default: events.", "/mnt/events"},
-	{"logs.defaults", func(c *Config) any { return &c.LogDefaults }, "What a new log gets for log.backup, log.max_age and log.max_bytes, unless it has its own value. Default: nothing.", "{log.backup: true, log.max_age: 7d}"},
+	{"logs.defaults", func(c *Config) any { return &c.LogDefaults }, "What a new log gets for log.backup, log.max_age and log.max_bytes, unless it has its own value. Default: nothing.", "{log.max_age: 7d}"},
 
 	{"kafka.bind_address", func(c *Config) any { return &c.Kafka.Bind }, "Where the node listens for Kafka's clients. Addresses other than loopback use TLS, and require\nadmin.token_file. Default: nowhere.", "\"127.0.0.1:9092\""},
 	{"kafka.advertise_address", func(c *Config) any { return &c.Kafka.Advertise }, "The address that clients are told to use: this node's, or one that all nodes share.\nDefault: the host of kafka.bind_address, or else of advertise_address, with the port of kafka.bind_address.", "\"node1:9092\""},

@@ -102,7 +102,7 @@ func TestAllKafkaClientsInOneGroupSkipNothingAfterARestore(t *testing.T) {
 		}
 		k := recordedKafka{n.appCluster, kafkaAddressOf(n.members[0])}
 		k.startAndWait(k.members...)
-		k.command(k.members[0], "topics", "create", recordedKafkaTopic, "--partitions", fmt.Sprint(kafkaPartitions), "--set", "log.backup=true")
+		k.command(k.members[0], "topics", "create", recordedKafkaTopic, "--partitions", fmt.Sprint(kafkaPartitions))
 		var seen, log output
 		ended := make(chan error, 1)
 		go func() {

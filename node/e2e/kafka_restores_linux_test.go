@@ -30,7 +30,7 @@ func (k recordedKafka) write(name string, count int) {
 }
 
 func (k recordedKafka) createSaved(more ...string) {
-	k.command(k.members[0], append([]string{"topics", "create", recordedKafkaTopic, "--partitions", "1", "--set", "log.backup=true"}, more...)...)
+	k.command(k.members[0], append([]string{"topics", "create", recordedKafkaTopic, "--partitions", "1"}, more...)...)
 }
 
 func (k recordedKafka) saveBackup() string {
@@ -211,15 +211,13 @@ func TestMemberThatRunsAcrossAnUndoneDeletionHidesNoSkip(t *testing.T) {
 
 func TestNewTopicsGetTheDefaults(t *testing.T) {
 	t.Parallel()
-	k, points := newStockKafka(t, 3), t.TempDir()
+	k := newStockKafka(t, 3)
 	first := k.members[0]
 	for _, m := range k.members {
 		m.moreYAML += "    create_partitions: 1\n  logs:\n    defaults:\n      log.backup: true\n      log.max_age: 7d\n"
-		m.environment = []string{"RIVVEN_BACKUP_TO=" + points, "RIVVEN_BACKUP_EVERY=3s"}
 	}
 	k.startAndWait(k.members...)
 	k.write("order", 200)
-	k.commit(150)
 	for name, setting := range map[string]string{"own": "log.max_age=1h", "unlimited": "log.max_age=-1", "compacted": "log.compact=true", "scratch": "log.backup=false"} {
 		k.command(first, "topics", "create", name, "--partitions", "1", "--set", setting)
 	}
@@ -236,21 +234,28 @@ func TestNewTopicsGetTheDefaults(t *testing.T) {
 	if !maps.Equal(got, want) {
 		t.Errorf("the topics have %q, want %q", got, want)
 	}
+}
 
-	k.command(first, "topics", "update", "own", "--unset", "log.backup")
-	k.until("the status names only that topic, and exits with 0", patience, func(context.Context) error {
-		out, err := k.try(first, "status")
-		if !strings.Contains(string(out), "leave out the events of 1 topic, such as own") {
-			return errors.New(string(out))
-		}
-		return err
-	})
+func TestDefaultBackupsBringAllEventsBack(t *testing.T) {
+	t.Parallel()
+	const events = 1000
+	k, points := newStockKafka(t, 3), t.TempDir()
+	for _, m := range k.members {
+		m.moreYAML += "    create_partitions: 1\n"
+		m.environment = []string{"RIVVEN_BACKUP_TO=" + points, "RIVVEN_BACKUP_EVERY=3s"}
+	}
+	k.startAndWait(k.members...)
+	k.write("order", events)
+	k.commit(150)
+	file := k.saveBackup()
 	k.awaitNextPoint() // it may have begun before the last write
 	k.awaitNextPoint()
-	k.wipeAll()
-	k.restoreAll(points)
-	k.hasCommit(150)
-	if end := k.offsetAt(-1); end != 200 {
-		t.Errorf("%d of 200 records are back", end)
+	for _, backup := range []string{points, file} {
+		k.wipeAll()
+		k.restoreAll(backup)
+		k.hasCommit(150)
+		if end := k.offsetAt(-1); end != events {
+			t.Errorf("%d of %d records are back from %s", end, events, backup)
+		}
 	}
 }

@@ -44,8 +44,8 @@ func BenchmarkLogBackups(b *testing.B) {
 	}
 	c.startNodes()
 	c.ask("wait", "--nodes", "3")
-	c.ask("topics", "create", "large", "--partitions", fmt.Sprint(largeLogPartitions), "--set", "log.backup=true")
-	c.ask("topics", "create", "live", "--partitions", "16")
+	c.ask("topics", "create", "large", "--partitions", fmt.Sprint(largeLogPartitions))
+	c.ask("topics", "create", "live", "--partitions", "16", "--set", "log.backup=false")
 	c.ask("wait", "--timeout", "5m")
 	var err error
 	c.producer, err = kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(0))

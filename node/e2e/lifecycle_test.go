@@ -211,7 +211,7 @@ func (l *lifecycle) endFinding(cause client.Cause, command ...string) {
 func (l *lifecycle) destroyAndRestore() {
 	kept := l.load.progress()
 	l.split(7)
-	l.operate("topics", "update", "consumed", "--set", "log.backup=true") // its surviving copies must win
+	l.backUpOnly("consumed") // its surviving copies must win
 	l.operate("backup", "save", "backup")
 	l.load.expectOutage(kept)
 	for _, m := range l.members {
@@ -233,6 +233,17 @@ func (l *lifecycle) destroyAndRestore() {
 	l.lacksAppData = false
 	l.grow(len(l.members))
 	l.discardOpenTransaction(true)
+}
+
+// backUpOnly keeps all other tracked topics out of backups. The app stores some of them itself, and has the rest in other folders.
+func (l *lifecycle) backUpOnly(name string) {
+	for _, topic := range l.status(l.members[0]).Topics {
+		described, err := l.api.Topic(l.t.Context(), topic.Name)
+		l.must(err)
+		if described.Tracked && topic.Name != name {
+			l.operate("topics", "update", topic.Name, "--set", "log.backup=false")
+		}
+	}
 }
 
 func (l *lifecycle) shrink(nodes int) {

@@ -47,6 +47,7 @@ func TestLogsComeBack(t *testing.T) {
 	first := o.members[0]
 	o.wait(first, 3)
 	o.command(first, "topics", "create", "orders", "--partitions", "4", "--set", "log.records=true")
+	o.command(first, "topics", "create", "clicks", "--partitions", "1")
 	o.follow("topics update")
 
 	var point string

@@ -16,7 +16,7 @@ import (
 // logsAtOnce is the number of logs that a restore downloads and writes at the same time.
 const logsAtOnce = 4
 
-// LogOptions says what a restore does with the logs of topics that have the setting log.backup=true.
+// LogOptions says what a restore does with the logs of topics.
 //
 // A pattern is the name of a topic, in which "*" stands for any text. It may end with partitions, as "orders/3" and
 // "orders/0-99" do.
@@ -65,11 +65,13 @@ func logOf(r logcopy.Result) Log {
 	}
 }
 
-// withoutLogs removes the topics of some logs from a list of names.
+// withoutLogs removes the topics of some logs from a list of names, unless a backup could read nothing of them.
 func withoutLogs(topics []string, logs []Log) []string {
 	saved := map[string]bool{}
 	for i := range logs {
-		saved[logs[i].Topic] = true
+		if logs[i].Short == "" || logs[i].End > 0 {
+			saved[logs[i].Topic] = true
+		}
 	}
 	return slices.DeleteFunc(topics, func(name string) bool { return saved[name] })
 }
@@ -140,7 +142,7 @@ func (point restorePoint) beginLogs(ctx context.Context, into *logcopy.Restore) 
 }
 
 func (point restorePoint) writeLogs(ctx context.Context, into *logcopy.Restore) ([]Log, error) {
-	wanted := slices.DeleteFunc(slices.Clone(point.Logs), func(l *points.Log) bool { return !into.Wants(l.Key) })
+	wanted := slices.DeleteFunc(slices.Clone(point.Logs), func(l *points.Log) bool { return !into.Writes(l.Key) })
 	return eachLog(point.Reader, wanted, func(l *points.Log, onLoss func(*points.LogLossError)) (logcopy.Result, error) {
 		if !point.skipDamaged {
 			onLoss = nil

@@ -53,7 +53,7 @@ type Result struct {
 	Survived bool
 }
 
-// Restore writes logs on a stopped node. Call Begin, then Write for each wanted log, and End in any case.
+// Restore writes logs on a stopped node. Call Begin, then Write for each log that it Writes, and End in any case.
 type Restore struct {
 	Selection
 	// StoreOf returns nil if the program doesn't know where the logs of a topic belong.
@@ -79,6 +79,9 @@ func (r *Restore) Begin(ctx context.Context, logs []Log) error {
 			continue
 		}
 		store := r.StoreOf(l.Topic)
+		if store == nil && l.End == (Position{}) { // there is nothing to write, as with a topic that the app stores itself
+			continue
+		}
 		if store == nil {
 			return fmt.Errorf("the backup has the logs of topic %.249q, and this program doesn't know their folder: "+
 				"use the app's program, or set logs.topics and logs.dir, or leave the logs out with --without-logs '*'", l.Topic)
@@ -96,11 +99,14 @@ func (r *Restore) Begin(ctx context.Context, logs []Log) error {
 	return r.checkRoom(logs)
 }
 
+// Writes reports whether a log is selected, and has got a folder in Begin.
+func (r *Restore) Writes(k Key) bool { return r.byTopic[k.Topic] != nil && r.Wants(k) }
+
 func (r *Restore) checkRoom(logs []Log) error {
 	const filesOfALog = 16 << 10 // its state and its tables of writers take whole blocks
 	byFolder := map[Folder]int64{}
 	for _, l := range logs {
-		if folder := r.byTopic[l.Topic]; r.Wants(l.Key) && !folder.Had(l.Key) {
+		if folder := r.byTopic[l.Topic]; r.Writes(l.Key) && !folder.Had(l.Key) {
 			byFolder[folder] += l.Bytes + filesOfALog
 		}
 	}

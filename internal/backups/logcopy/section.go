@@ -77,7 +77,7 @@ func (s *Section) Read(ctx context.Context, into *Restore) (results []Result, _ 
 	for _, plan := range plans {
 		var result Result
 		s.saved = plan.Emptied()
-		if into != nil && into.Wants(plan.Key) {
+		if into != nil && into.Writes(plan.Key) {
 			if result, err = into.Write(ctx, plan, s.pieces); err != nil {
 				return nil, err
 			}
@@ -85,7 +85,7 @@ func (s *Section) Read(ctx context.Context, into *Restore) (results []Result, _ 
 		if result.Log, err = s.readResult(); err != nil {
 			return nil, fmt.Errorf("%v: %w", plan.Key, err)
 		}
-		if into == nil || into.Wants(plan.Key) {
+		if into == nil || into.Writes(plan.Key) {
 			results = append(results, result)
 		}
 	}

@@ -67,7 +67,7 @@ func (s Selection) Wants(k Key) bool {
 func (s Selection) checkAgainst(logs []Log) error {
 	for _, p := range slices.Concat(s.only, s.without) {
 		if p.text != "*" && !slices.ContainsFunc(logs, func(l Log) bool { return p.matches(l.Key) }) {
-			return fmt.Errorf("the backup has no log that matches %q: \"backup verify\" and \"backup inspect\" list its topics, which are those that had %s=true at its time", p.text, Setting)
+			return fmt.Errorf("the backup has no log that matches %q: \"backup verify\" and \"backup inspect\" list its topics", p.text)
 		}
 	}
 	if len(s.only) > 0 && !slices.ContainsFunc(logs, func(l Log) bool { return s.Wants(l.Key) }) {

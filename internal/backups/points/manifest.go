@@ -44,7 +44,7 @@ type Manifest struct {
 	SilentNodes []uint64 `json:"silent_nodes,omitempty"`
 	// Chains begins with the metadata. A partition comes after its parent.
 	Chains []*Chain `json:"chains"`
-	// Logs has the partitions of the topics with log.backup=true, sorted by topic and partition.
+	// Logs has the partitions of the topics, sorted by topic and partition.
 	Logs []*Log `json:"logs,omitempty"`
 	// HasNewBatches gives a manifest with logs the third version.
 	HasNewBatches bool `json:"new_batches,omitempty"`

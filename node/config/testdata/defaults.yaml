@@ -120,7 +120,7 @@ cluster:
     # The folder of those events. A relative path begins in data_dir. Default: events.
     # dir: /mnt/events
     # What a new log gets for log.backup, log.max_age and log.max_bytes, unless it has its own value. Default: nothing.
-    # defaults: {log.backup: true, log.max_age: 7d}
+    # defaults: {log.max_age: 7d}
 
   kafka:
     # Where the node listens for Kafka's clients. Addresses other than loopback use TLS, and require

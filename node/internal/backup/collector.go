@@ -29,8 +29,8 @@ type collector struct {
 	rand    *rand.Rand
 	// forPoints says that it is no actor, and works for a scheduler (view.go).
 	forPoints bool
-	// withLogs is Next.Logs. stopLogs is nil until the logs are being read.
-	withLogs     bool
+	// withoutLogs is Next.WithoutLogs. stopLogs is nil until the logs are being read.
+	withoutLogs  bool
 	stopLogs     func()
 	hasShortLogs bool
 	// early is empty, and stopKeeping nil, unless the cluster uses transactions (compaction.go).
@@ -141,7 +141,7 @@ func (c *collector) Receive(ctx actor.Context) {
 
 func (c *collector) start(ctx actor.Context, m *Next) {
 	c.partial, c.timeout = m.Partial, cmp.Or(m.Timeout, defaultTimeout)
-	c.withLogs = m.Logs
+	c.withoutLogs = m.WithoutLogs
 	c.init(ctx)
 	c.tick(ctx) // tells the caller the id at once, so that it can cancel
 	c.prepare(ctx)

@@ -16,12 +16,12 @@ import (
 type Next struct {
 	// ID is that of the previous part. 0 begins a backup, with the following fields.
 	ID uint64
-	// Partial leaves out the groups that can't be read, except for the metadata.
+	// Partial leaves out the groups that can't be read, except for the metadata, and marks such logs as short.
 	Partial bool
 	// Timeout is how long the backup waits without any progress. Default 10 s.
 	Timeout time.Duration
-	// Logs asks for the logs of the topics with log.backup=true. With Partial, those that can't be read are short.
-	Logs bool
+	// WithoutLogs leaves out the events of all topics.
+	WithoutLogs bool
 }
 
 // Cancel ends a backup. It has no answer. Local message.

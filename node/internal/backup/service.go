@@ -41,6 +41,8 @@ type Config struct {
 	HoldsMetadata bool
 	// ClusterID returns the id of the cluster once the node belongs to one.
 	ClusterID func() string
+	// IsOwnTopic reports whether the node's app stores the data of a topic itself. It may be nil.
+	IsOwnTopic func(topic string) bool
 	// Schedule is nil unless the cluster takes backups by itself.
 	Schedule *Schedule
 }

@@ -28,9 +28,9 @@ const endsAtOnce = 32
 // maxOvertaken keeps a slow backup of a compacted log from growing for ever.
 const maxOvertaken = 8
 
-// appendLogs adds the logs of a topic to a list, if they belong in backups.
+// appendLogs adds the logs of a topic to a list, unless the topic stores nothing or has opted out.
 func appendLogs(keys []logcopy.Key, t *metadata.Topic) []logcopy.Key {
-	if !t.GetTracked() || t.SettingsMap()[logcopy.Setting] != "true" {
+	if !t.GetTracked() || !logcopy.IsWanted(t.SettingsMap()) {
 		return keys
 	}
 	id := hex.EncodeToString(t.GetId())
@@ -42,7 +42,7 @@ func appendLogs(keys []logcopy.Key, t *metadata.Topic) []logcopy.Key {
 
 // readTopics appends the logs of the topics after a name.
 func (c *collector) readTopics(ctx actor.Context, after string, keys []logcopy.Key, then func([]logcopy.Key, error)) {
-	query := consensus.NewQuery(&metadata.ListTopics{After: after, WithSetting: logcopy.Setting})
+	query := consensus.NewQuery(&metadata.ListTopics{After: after})
 	ask(ctx, c, c.nodes[c.cfg.NodeID], actors.RaftName(c.own.name), query, c.timeout, func(answer *consensus.Answer, err error) {
 		list, err := consensus.Reply[*metadata.TopicList](answer, err)
 		if err != nil {

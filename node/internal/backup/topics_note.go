@@ -99,7 +99,7 @@ func shortfallOf(n *logsNote) actors.Problem {
 	}
 	if all.Short > 0 {
 		p.Message = fmt.Sprintf("the newest restore point lacks the end of %d of its %s, such as %s", all.Short, plural.Of(all.Logs, "log"), n.Short)
-		p.NextStep = `wait while "rivven-node status" shows fewer missing events with each point; otherwise mend what the reason names, or back up fewer topics`
+		p.NextStep = `wait while "rivven-node status" shows fewer missing events with each point; otherwise do what the reason says, or back up fewer topics`
 	}
 	return p
 }

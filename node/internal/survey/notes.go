@@ -4,18 +4,14 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/hupe1980/rivven-cluster/internal/backups/logcopy"
 	"github.com/hupe1980/rivven-cluster/internal/kafkasettings"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 )
 
 // Notes returns the risks that an operator should know of beforehand. They may be intended, so they leave the verdict alone.
-func (v *View) Notes(hasBackups bool) []client.StatusNote {
+func (v *View) Notes() []client.StatusNote {
 	notes := append(v.spareReplicaNotes(), v.unboundedNotes()...)
-	if hasBackups {
-		notes = append(notes, v.unsavedNotes()...)
-	}
 	return append(notes, v.tcpNotes()...)
 }
 
@@ -34,23 +30,6 @@ func (v *View) unboundedNotes() []client.StatusNote {
 		plural.Of(len(note.Topics), "topic"), note.Topics[0])
 	note.NextStep = fmt.Sprintf(`set a retention, as with "rivven-node topics update %s --set log.max_age=7d"; `+
 		`or set kafka.compact_delete to "clean" on all nodes, and copy the records to a new topic`, note.Topics[0])
-	return []client.StatusNote{note}
-}
-
-// unsavedNotes names the tracked topics that are neither in the backups nor have opted out.
-func (v *View) unsavedNotes() []client.StatusNote {
-	var note client.StatusNote
-	for _, t := range v.tracked {
-		if t.config.SettingsMap()[logcopy.Setting] == "" {
-			note.Topics = append(note.Topics, t.config.Name)
-		}
-	}
-	if len(note.Topics) == 0 {
-		return nil
-	}
-	note.Message = fmt.Sprintf("the backups leave out the events of %s, such as %s", plural.Of(len(note.Topics), "topic"), note.Topics[0])
-	note.NextStep = fmt.Sprintf(`run "rivven-node topics update %s --set log.backup=true", or set it to false if the events aren't needed or an app stores them itself; `+
-		"logs.defaults covers new topics", note.Topics[0])
 	return []client.StatusNote{note}
 }
 

@@ -22,7 +22,7 @@ func TestNoteOnMissingSparesHasARemedyThatFits(t *testing.T) {
 		f.t.ReplicationFactor, f.t.MinIsr = c.factor, c.minimum
 		f.current = true
 		f.judgeTopics()
-		notes := f.Notes(false)
+		notes := f.Notes()
 		if (len(notes) == 0) != (c.want == "") || len(notes) > 0 && !strings.Contains(notes[0].NextStep, c.want) {
 			t.Errorf("%d of %d replicas: got %+v, want %q", c.minimum, c.factor, notes, c.want)
 		}
@@ -36,7 +36,7 @@ func TestNoteOnMissingSparesGivesWayToTheFinding(t *testing.T) {
 	f.kill(2)
 	f.current = true
 	f.judgeTopics()
-	if notes := f.Notes(false); len(notes) > 0 {
+	if notes := f.Notes(); len(notes) > 0 {
 		t.Errorf("got %+v for a topic that takes no writes, want no note", notes)
 	}
 }
@@ -57,7 +57,7 @@ func TestNoteNamesTopicsThatAreNeitherCleanedNorLimited(t *testing.T) {
 		}
 		f.current = true
 		f.judgeTopics()
-		if notes := f.Notes(false); (len(notes) == 1 && strings.Contains(notes[0].Message, "compact,delete")) != isNamed {
+		if notes := f.Notes(); (len(notes) == 1 && strings.Contains(notes[0].Message, "compact,delete")) != isNamed {
 			t.Errorf("with %s, the notes are %+v", settings, notes)
 		}
 	}

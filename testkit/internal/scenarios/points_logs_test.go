@@ -50,7 +50,6 @@ func withSavedTopics(t *testing.T, script func(*savedTopics)) {
 }
 
 func (w *savedTopics) create(name string, settings topics.Settings) {
-	settings["log.backup"] = "true"
 	err := w.Node(1).Running().Topics().Ensure(context.Background(), name, topics.Config{Partitions: 1, Settings: &settings})
 	w.Require("the topic is created", err == nil, "%v", err)
 }

@@ -101,7 +101,7 @@ func (b *logBackups) saveFile(n *testkit.Node) {
 	var parts []*node.BackupPart
 	var read func(id uint64)
 	read = func(id uint64) {
-		n.Request(actors.NameNode, &node.ReadBackup{ID: id, Partial: true, Logs: true, Timeout: 3 * time.Second}, 20*time.Second, func(answer any, _ error) {
+		n.Request(actors.NameNode, &node.ReadBackup{ID: id, Partial: true, Timeout: 3 * time.Second}, 20*time.Second, func(answer any, _ error) {
 			part, ok := answer.(*node.BackupPart)
 			switch {
 			case !ok || part.Err != nil || len(part.Omitted) > 0 || !b.isLoaded:

@@ -106,7 +106,6 @@ func (b *logBackups) start() {
 }
 
 func (b *logBackups) create(name string, cfg topic.Config) {
-	(*cfg.Settings)["log.backup"] = "true"
 	b.insist("the topic is created", func(ctx context.Context, n *node.Node) error { return n.Topics().Ensure(ctx, name, cfg) })
 }
 

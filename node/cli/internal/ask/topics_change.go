@@ -71,7 +71,7 @@ first and the minimum later.
 receive. Keys that begin with "log." belong to the library: log.max_age and
 log.max_bytes limit what each partition of a replicated log keeps, and
 log.compression is none, s2 or producer. With log.protected=true, the topic
-can't be deleted, and with log.backup=true, backups contain its events.
+can't be deleted, and with log.backup=false, backups leave out its events.
 log.records and log.compact are fixed when the topic is created.`,
 	}
 	flags := c.Flags()

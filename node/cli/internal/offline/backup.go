@@ -45,8 +45,8 @@ func (a program) backupSave() *cobra.Command {
 collects them from the others. The backup contains every write that was acknowledged before
 the command started. FILE appears once the backup is complete and verified.
 
-The logs of topics with the setting log.backup=true follow the groups. If a group or a log
-can't be read, the command fails and names it. With --partial it saves the others.`,
+The logs of all topics follow the groups, except for those with log.backup=false. If a group or
+a log can't be read, the command fails and names it. With --partial it saves the others.`,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
 			recipients, err := packing.ParseRecipients(encryptTo)
 			if err != nil {

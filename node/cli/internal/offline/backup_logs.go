@@ -93,6 +93,6 @@ func (a program) printOnlyLogs(logs []recovery.Log) error {
 	return a.Print(map[string][]recovery.Log{"logs": logs}, func(b *bytes.Buffer) {
 		fmt.Fprintf(b, "%s restored, and nothing else was changed\n", plural.Of(len(logs), "log"))
 		a.writeRestoredLogs(b, logs)
-		b.WriteString("start the node; if a topic was deleted, then run \"topics create TOPIC --partitions COUNT --adopt ID --set log.backup=true\"\n")
+		b.WriteString("start the node; if a topic was deleted, then run \"topics create TOPIC --partitions COUNT --adopt ID\"\n")
 	})
 }

@@ -40,8 +40,8 @@ func (a program) backupVerify() *cobra.Command {
 with the one that the cluster had. This needs no running cluster, and temporary
 room for the largest partition. For a file, use "backup inspect".
 
-It also reads all logs, and names those that are short or damaged. With -o json
-it lists the offsets of each log.`,
+It also reads all logs, and fails if one is damaged, short or missing, unless its
+topic had log.backup=false. With -o json it lists the offsets of each log.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			p, err := source.Open(c.Context(), a.Program, args[0])
 			if err != nil {
@@ -53,8 +53,10 @@ it lists the offsets of each log.`,
 				return fmt.Errorf("%v: %w", id, err)
 			}
 			verdict, damage := "is intact", error(nil)
-			if slices.ContainsFunc(v.Logs, func(l recovery.Log) bool { return l.Short != "" }) {
-				verdict = "is intact, but has short logs"
+			if len(v.Incomplete) > 0 {
+				verdict = "is intact, but lacks events"
+				damage = fmt.Errorf("%v is incomplete: it lacks events of %s, such as %q",
+					id, plural.Of(len(v.Incomplete), "topic"), v.Incomplete[0])
 			}
 			if slices.ContainsFunc(v.Logs, func(l recovery.Log) bool { return len(l.Losses) > 0 }) {
 				verdict, damage = "has damaged logs, but intact groups", fmt.Errorf("%v: some events of logs are lost", id)

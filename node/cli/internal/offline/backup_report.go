@@ -28,7 +28,7 @@ func writeGaps(b *bytes.Buffer, subject string, gaps recovery.Gaps) {
 		fmt.Fprintf(b, "%s lacks %d of its groups: %s\n", subject, len(gaps.Missing), groupList(gaps.Missing))
 	}
 	if topics := gaps.TrackedTopics; len(topics) > 0 {
-		fmt.Fprintf(b, "%s has only the metadata of %s, such as %q: the data is in the app's own files, and a backup contains only the logs of topics with log.backup=true\n",
+		fmt.Fprintf(b, "%s has only the metadata of %s, such as %q: the data is only in the nodes' files\n",
 			subject, plural.Of(len(topics), "tracked topic"), topics[0])
 	}
 	if gaps.Unchecked != "" {

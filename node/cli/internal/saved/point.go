@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/backups/logcopy"
 	"github.com/hupe1980/rivven-cluster/internal/backups/points"
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
@@ -127,6 +128,8 @@ type Verified struct {
 	NotRebuilt []string `json:"not_rebuilt,omitempty"`
 	// TrackedTopics are the topics of which the point has only the metadata.
 	TrackedTopics []string `json:"tracked_topics,omitempty"`
+	// Incomplete are the topics whose logs are short or missing, although they hadn't opted out of backups.
+	Incomplete []string `json:"incomplete,omitempty"`
 	// Logs also says what is damaged in them.
 	Logs []recovery.Log `json:"logs,omitempty"`
 }
@@ -134,9 +137,10 @@ type Verified struct {
 // Verify reads all of the point, and rebuilds the state of each group whose machine the program has.
 func (p *Point) Verify(ctx context.Context) (v Verified, err error) {
 	p.ShowProgress(p.Chains, p.Logs...)
-	hasLogs := map[string]bool{}
+	hasLogs, hasShortLogs := map[string]bool{}, map[string]bool{}
 	for _, l := range p.Logs {
-		hasLogs[l.Topic] = true
+		hasLogs[l.Topic] = hasLogs[l.Topic] || !l.WasNeverRead()
+		hasShortLogs[l.Topic] = hasShortLogs[l.Topic] || l.Short != ""
 	}
 	err = p.withBench(ctx, func(b *bench) error {
 		if missing := statewiring.MissingInPoint(p.Reader, b.metadata); len(missing) > 0 {
@@ -145,6 +149,9 @@ func (p *Point) Verify(ctx context.Context) (v Verified, err error) {
 		for t := range b.metadata.Topics() {
 			if t.Tracked && !hasLogs[t.Name] {
 				v.TrackedTopics = append(v.TrackedTopics, t.Name)
+			}
+			if t.Tracked && logcopy.IsWanted(t.SettingsMap()) && (!hasLogs[t.Name] || hasShortLogs[t.Name]) {
+				v.Incomplete = append(v.Incomplete, t.Name)
 			}
 		}
 		for i, c := range p.Chains {

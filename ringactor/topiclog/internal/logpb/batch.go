@@ -17,6 +17,8 @@ import (
 
 // The reasons of failures that another attempt would meet again.
 const (
+	// ReasonOwnStorage means that a backup has asked for a log that isn't in the library's files.
+	ReasonOwnStorage = "own_storage"
 	// ReasonDamaged means that the only complete copy is damaged.
 	ReasonDamaged = "damaged"
 	// ReasonForgotten means that a repeat has come too late to be recognized.

@@ -38,7 +38,7 @@ func (es *exports) admit(ctx actor.Context, m *logpb.Request) {
 	l, through := es.l, m.Export.Through.Position()
 	switch {
 	case !l.disk.isFiles:
-		ctx.Respond(failure(partition.CodeInvalid, "it is in a storage of the app's own"))
+		ctx.Respond(because(logpb.ReasonOwnStorage, partition.CodeInvalid, "it is in a storage of the app's own"))
 	case m.Export.Through == nil:
 		l.cleaning.keepStart(time.Duration(m.Export.KeepStartMs) * time.Millisecond)
 		answer := l.answer()

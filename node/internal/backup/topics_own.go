@@ -1,0 +1,27 @@
+package backup
+
+import (
+	"context"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/internal/backups/logcopy"
+)
+
+// ownTopicsRefused is a source that refuses at once the topics whose data this node's app stores itself. Their replicas
+// may speak no protocol that we know, so asking them would only end in a timeout, which looks as if it could pass.
+type ownTopicsRefused struct {
+	logcopy.Source
+	isOwn func(topic string) bool
+}
+
+func (s ownTopicsRefused) Describe(ctx context.Context, key logcopy.Key) (logcopy.Log, error) {
+	if s.isOwn != nil && s.isOwn(key.Topic) {
+		return logcopy.Log{}, logcopy.StoredByApp(key.Topic)
+	}
+	return s.Source.Describe(ctx, key)
+}
+
+func (c *collector) newLogSource(system *actor.ActorSystem) logcopy.Source {
+	return ownTopicsRefused{logcopy.NewSource(system), c.cfg.IsOwnTopic}
+}
