@@ -13,9 +13,11 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
+	"github.com/hupe1980/rivven-cluster/internal/process/lifetime"
 	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/checkup"
+	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 	"github.com/hupe1980/rivven-cluster/node/internal/raftwiring"
 	"github.com/hupe1980/rivven-cluster/node/internal/swimwiring"
 	"github.com/hupe1980/rivven-cluster/node/internal/wiring"
@@ -32,10 +34,12 @@ import (
 //  2. Other replicas take over the leadership of every Raft group that this node leads. Its running activities
 //     have until five seconds before Timeout to finish. Its consumers finish their calls and store their
 //     cursors by then too. After that, new requests of this node to kinds are refused, and open ones have five seconds.
-//  3. The node leaves the membership, and other nodes take over the partitions that it leads. It waits for as long
+//  3. The producers of logs refuse new events. Those that they have accepted have until five seconds before Timeout to
+//     be stored, and at least a second. [Node.Err] counts the events that have failed during the stop, or are left at its end.
+//  4. The node leaves the membership, and other nodes take over the partitions that it leads. It waits for as long
 //     as that makes progress, until two seconds before Timeout.
-//  4. The partition manager, the membership, bootstrap and all Raft groups stop, including an app's own.
-//  5. The remote sends what is queued and closes its connections. Then the storage closes.
+//  5. The partition manager, the membership, bootstrap and all Raft groups stop, including an app's own.
+//  6. The remote sends what is queued and closes its connections. Then the storage closes.
 //
 // Each step has a time limit, after which the next one starts. [Node.Shutdown] sends Drain and waits. Actors must not block, so they
 // send it themselves.
@@ -52,6 +56,10 @@ const (
 	stopReserve = 2 * time.Second
 	// consumersReserve is enough for consumers to end their calls and store their cursors, unless they ask for longer handovers.
 	consumersReserve = 8 * time.Second
+	// leastFlush is the time that producers get if the steps before them have used up theirs.
+	leastFlush = time.Second
+	// flushInterval is the time between two looks at the producers.
+	flushInterval = 20 * time.Millisecond
 	// attemptsInterval is the time between two looks at the activities.
 	attemptsInterval = 100 * time.Millisecond
 	// transferInterval is the time after which a node that waits for activities gives away the groups that it has got back.
@@ -60,6 +68,9 @@ const (
 
 // attemptsCheck checks again whether activities are running.
 type attemptsCheck struct{}
+
+// flushCheck checks again whether producers have events without an outcome.
+type flushCheck struct{ until time.Duration }
 
 // requestsDone reports that all running requests to the admin API are answered.
 type requestsDone struct{}
@@ -92,6 +103,7 @@ func (d *drainer) begin(ctx actor.Context, timeout time.Duration) {
 		return
 	}
 	d.root.draining = true
+	d.root.backlog().BeginStop()
 	timeout = cmp.Or(timeout, defaultDrainTimeout)
 	d.attemptsUntil = actors.EnvOf(ctx).Boot() + timeout - min(drainReserve, timeout/2)
 	d.handOverUntil = actors.EnvOf(ctx).Boot() + timeout - stopReserve
@@ -183,12 +195,45 @@ func (d *drainer) drainRouter(ctx actor.Context) {
 		return
 	}
 	if !d.root.spawned || !d.root.isRunning(actors.NameRouter) {
-		d.transferLeaderships(ctx, func() { d.leave(ctx) })
+		d.transferLeaderships(ctx, func() { d.flushProducers(ctx) })
 		return
 	}
 	actors.Ask(ctx, d.root.pid(actors.NameRouter), &router.Drain{}, routerTimeout, func(any, error) {
-		d.transferLeaderships(ctx, func() { d.leave(ctx) })
+		d.transferLeaderships(ctx, func() { d.flushProducers(ctx) })
 	})
+}
+
+// flushProducers waits for the events that producers have accepted. The actors, activities and consumers that feed them
+// have ended by now. It comes before the node leaves, because the logs may need this node's replicas.
+func (d *drainer) flushProducers(ctx actor.Context) {
+	backlog := d.root.backlog()
+	backlog.Close()
+	if backlog.IsEmpty() {
+		d.leave(ctx)
+		return
+	}
+	now := actors.EnvOf(ctx).Boot()
+	until := max(d.attemptsUntil, now+leastFlush)
+	d.root.log.Info("waiting for producers", zap.Duration("at_most", until-now))
+	d.checkFlush(ctx, &flushCheck{until})
+}
+
+func (d *drainer) checkFlush(ctx actor.Context, m *flushCheck) {
+	if env := actors.EnvOf(ctx); !d.root.backlog().IsEmpty() && env.Boot() < m.until {
+		env.After(flushInterval, ctx.Self(), m)
+		return
+	}
+	d.transferLeaderships(ctx, func() { d.leave(ctx) }) // it may have got some back meanwhile
+}
+
+func (r *root) backlog() *lifetime.Backlog { return &lifetime.Of(r.node.System()).Backlog }
+
+// reportUnstored runs after the producers have stopped, and have failed the events that were left.
+func (r *root) reportUnstored() {
+	if failed := r.backlog().TakeFailed(); failed > 0 {
+		r.node.addErr(fmt.Errorf("node %d stopped without an acknowledgement for %s that its producers had accepted",
+			r.node.cfg.ID, plural.Of(int(failed), "event")))
+	}
 }
 
 // isRunning reports whether this node has an actor with that id.

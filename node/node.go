@@ -269,6 +269,8 @@ func isClosed(c <-chan struct{}) bool {
 // an error. It doesn't wait for a handler of a durable kind that blocks. If something else blocks,
 // such as a state machine or the disk, it returns five seconds after ctx has ended; [Node.Done]
 // then tells when the files are closed.
+//
+// The drain flushes the node's producers of logs. If some of their events aren't acknowledged, the error has their number.
 func (n *Node) Shutdown(ctx context.Context) error {
 	if isClosed(n.done) {
 		return n.Err()

@@ -86,6 +86,8 @@ func (r *root) Receive(ctx actor.Context) {
 		r.drainer.finishRequests(ctx)
 	case *attemptsCheck:
 		r.drainer.finishAttempts(ctx)
+	case *flushCheck:
+		r.drainer.checkFlush(ctx, m)
 	case *quorumCheck:
 		r.quorum.scheduled = false
 		if !r.draining {
@@ -342,6 +344,7 @@ func (r *root) close() {
 			r.node.addErr(fmt.Errorf("node %d: close the log: %w", r.node.cfg.ID, err))
 		}
 	}
+	r.reportUnstored()
 	r.node.flushDiagnostics()
 	if r.node.plainLog != nil {
 		actors.WithLogger(r.node.plainLog)(r.node.system)

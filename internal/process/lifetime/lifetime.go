@@ -27,6 +27,9 @@ var ErrStopped = fmt.Errorf("%w: the node has stopped", partition.ErrUnavailable
 // Node stands for whichever node runs in an actor system. Work that begins before the first node has started
 // belongs to that node. It is safe for concurrent use.
 type Node struct {
+	// Backlog has what the producers of this actor system still have to store.
+	Backlog Backlog
+
 	system *actor.ActorSystem
 	// phase rises when a node starts or stops, and is odd from a stop until the next start. It changes only under mu.
 	phase atomic.Uint64
@@ -75,6 +78,7 @@ func Begin(ctx actor.Context) error {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	n.Backlog.reopen()
 	n.phase.Store(n.Phase()/2*2 + 2) // the next even number
 	return nil
 }
@@ -151,6 +155,7 @@ func (n *Node) supervise(ctx actor.Context) {
 
 // end refuses further work first, so that nothing can begin which it would miss.
 func (n *Node) end(ctx actor.Context) {
+	n.Backlog.BeginStop()
 	n.mu.Lock()
 	n.phase.Add(1)
 	spawned, waiting := n.spawned, n.calls.waiting()
