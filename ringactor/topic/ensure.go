@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -13,7 +14,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/process/lifetime"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/logsettings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/topicview"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
 const (
@@ -23,7 +26,8 @@ const (
 )
 
 // Ensure makes sure that a topic exists, and that this node knows it. Every node can call it whenever it starts, even
-// before it has joined its cluster. A topic that exists stays as it is, also if it differs from cfg.
+// before it has joined its cluster. A topic that exists stays as it is, also if it differs from cfg. The one exception is
+// log.protected=true, which Ensure adds if the topic has no value for that setting.
 //
 // Unlike the other calls, Ensure has no time limit of its own. It waits until the metadata has a leader, and until there
 // are enough nodes for a new topic's replicas. Meanwhile it logs the reason every ten seconds. It doesn't wait for the
@@ -75,7 +79,10 @@ type ensuring struct {
 
 // attempt reads first, because a creation can be refused although the topic exists, as during an upgrade.
 func (e *ensuring) attempt(ctx context.Context) error {
-	if err := e.refresh(ctx); !errors.Is(err, partition.ErrNotFound) {
+	switch err := e.refresh(ctx); {
+	case err == nil:
+		return e.protect(ctx)
+	case !errors.Is(err, partition.ErrNotFound):
 		return err
 	}
 	answer, err := ask[proto.Message](ctx, e.client, e.request, defaultTimeout)
@@ -91,7 +98,35 @@ func (e *ensuring) attempt(ctx context.Context) error {
 	case !errors.Is(err, partition.ErrAlreadyExists):
 		return err
 	}
-	return e.refresh(ctx)
+	if err := e.refresh(ctx); err != nil {
+		return err
+	}
+	return e.protect(ctx) // another caller may have created the topic
+}
+
+// protect adds log.protected=true to the topic that refresh has found. An operator's "false" stays.
+func (e *ensuring) protect(ctx context.Context) error {
+	isWanted := slices.ContainsFunc(e.request.Settings, func(s *partition.Setting) bool {
+		return s.Key == logsettings.Protected && s.Value == "true"
+	})
+	if !isWanted {
+		return nil
+	}
+	t, _ := topicview.Of(e.client.system).Partition(e.request.Name, 0)
+	if t == nil {
+		return notFound("topic %q has just been deleted", e.request.Name)
+	}
+	if _, hasValue := t.SettingsMap()[logsettings.Protected]; hasValue {
+		return nil
+	}
+	protected := []*metadata.TopicSetting{{Key: logsettings.Protected, Value: "true"}}
+	err := e.client.write(ctx, t.Name, &metadata.UpdateTopicConfig{Name: t.Name, Id: t.Id, SetSettings: protected})
+	if errors.Is(err, partition.ErrInvalid) { // the topic has no room for the setting, which mustn't stop an app
+		log := actors.Of(e.client.system.Root).Log().Named("topics")
+		log.Warn("a topic could not be protected", zap.String("topic", t.Name), zap.Error(err))
+		return nil
+	}
+	return err
 }
 
 // refresh reads the topic from the metadata's majority into the node's view, which producers use to find a key's partition.

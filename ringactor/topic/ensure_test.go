@@ -3,12 +3,14 @@ package topic_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"testing"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/node"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/testkit"
 )
@@ -86,5 +88,38 @@ func TestEnsureEndsWithItsContextOrItsNode(t *testing.T) {
 		}
 		n.Crash(testkit.KeepPageCache)
 		n.Restart()
+	})
+}
+
+func TestEnsureOnlyAddsProtectionToAnExistingTopic(t *testing.T) {
+	operate(t, true, func(o *operator) {
+		o.do("ensure", func(ctx context.Context, c *topic.Client) {
+			wanted := topic.Config{Partitions: 2, Settings: &topic.Settings{"log.protected": "true", "log.max_age": "1h"}}
+			full := topic.Settings{}
+			for i := range metadata.MaxTopicSettings {
+				full[fmt.Sprint("key", i)] = "value"
+			}
+			for _, tc := range []struct {
+				before topic.Settings
+				want   string
+			}{
+				{topic.Settings{"log.max_age": "7d"}, "true"},
+				{topic.Settings{"log.protected": "false"}, "false"},
+				{full, ""},
+			} {
+				o.expect(nil, c.Create(ctx, "t", topic.Config{Partitions: 1, Settings: &tc.before}))
+				o.expect(nil, c.Ensure(ctx, "t", wanted))
+				d, err := c.Describe(ctx, "t")
+				if err != nil || d.Settings["log.protected"] != tc.want || d.Settings["log.max_age"] != tc.before["log.max_age"] {
+					t.Errorf("the settings %v have become %v; error %v", tc.before, d.Settings, err)
+				}
+				if tc.want == "true" {
+					o.expect(partition.ErrInvalid, c.Delete(ctx, "t"))
+					unprotect := &topic.SettingsChange{Remove: []string{"log.protected"}}
+					o.expect(nil, c.Update(ctx, "t", topic.Update{Settings: unprotect}))
+				}
+				o.expect(nil, c.Delete(ctx, "t"))
+			}
+		})
 	})
 }
