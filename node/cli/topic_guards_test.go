@@ -41,17 +41,20 @@ func TestDryRunOfTrimRemovesNothing(t *testing.T) {
 	if out := expect("topics trim orders --before 1d --dry-run", 0, "1          0      0"); strings.Contains(out, "warning") {
 		t.Errorf("no event would go, but the output is:\n%s", out)
 	}
-	expect("topics trim orders 1 --offset 1", 0, "1          1      1", unreadEvent)
+	expect("topics trim orders 1 --offset 1", cli.ExitUsage, unreadEvent, "nothing was removed", "--accept-loss")
+	expect("topics trim orders 1 --offset 1 --accept-loss", 0, "1          1      1", unreadEvent)
 	expect("topics trim orders 1 --offset 0 --dry-run", 0, "1          1      0")
 }
 
-func TestDeleteWarnsOfUnreadEvents(t *testing.T) {
+func TestDeleteAsksBeforeItRemovesUnreadEvents(t *testing.T) {
 	_, expect := withUnreadEvent(t)
 	expect("topics create other --replication-factor 1", 0)
 	if out := expect("topics delete other", 0); strings.Contains(out, "warning") {
 		t.Errorf("the topic has no consumer, but the output is:\n%s", out)
 	}
-	expect("topics delete orders", 0, unreadEvent, "is deleted")
+	expect("topics delete orders", cli.ExitUsage, unreadEvent, "nothing was removed", "--accept-loss")
+	expect("topics describe orders", 0)
+	expect("topics delete orders --accept-loss", 0, unreadEvent, "is deleted")
 }
 
 func TestProtectedTopicIsNotDeleted(t *testing.T) {
@@ -59,10 +62,11 @@ func TestProtectedTopicIsNotDeleted(t *testing.T) {
 	expect("topics update orders --set log.protected=true", 0)
 	expect("topics delete orders", cli.ExitUsage, "is protected", "log.protected")
 	expect("topics delete orders --dry-run", cli.ExitUsage, "is protected")
+	expect("topics delete orders --accept-loss", cli.ExitUsage, "is protected")
 	expect("topics update orders --set log.protected=yes", cli.ExitUsage, "want true or false")
 	expect("topics update orders --unset log.protected", 0)
 	expect("topics delete orders --dry-run", 0, unreadEvent, "would be deleted")
-	expect("topics delete orders", 0, "is deleted")
+	expect("topics delete orders --accept-loss", 0, "is deleted")
 
 	// A failed adoption still frees the name.
 	expect("topics create lost --replication-factor 1 --set log.protected=true --adopt "+strings.Repeat("ab", 16), cli.ExitNotFound, "no node stores")

@@ -166,7 +166,8 @@ func (a topicCommands) trim(o *command.Connection) *cobra.Command {
 		Long: `Remove the oldest events of a replicated log for good, from one partition or
 from all. This also works when the disks are full. The events of one append go
 together, so a few more may stay than you asked for, or than --dry-run shows.
-A warning names the consumers that haven't handled the events.
+If a consumer or a Kafka group hasn't handled the events, or that is unknown, the
+command names them and removes nothing until you add --accept-loss.
 
 To keep a log small from now on, set log.max_age or log.max_bytes with "topics
 update".`,
@@ -176,6 +177,7 @@ update".`,
 	offset := flags.Uint64("offset", 0, "remove one partition's events before this offset")
 	all := flags.Bool("all", false, "remove all events")
 	dryRun := flags.Bool("dry-run", false, "only show what would be removed")
+	acceptsLoss := flags.Bool("accept-loss", false, acceptUnreadHelp)
 	c.RunE = o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
 		trim := client.TrimLog{All: *all, DryRun: *dryRun}
 		switch byTime, byOffset := flags.Changed("before"), flags.Changed("offset"); {
@@ -193,13 +195,13 @@ update".`,
 			}
 			trim.Before = &at
 		}
-		return a.trimPartitions(ctx, c, args, trim)
+		return a.trimPartitions(ctx, c, args, trim, *acceptsLoss)
 	})
 	return c
 }
 
 // trimPartitions leaves the partitions without a leader for the end, so that they don't keep the others from freeing room.
-func (a topicCommands) trimPartitions(ctx context.Context, c *client.Client, args []string, trim client.TrimLog) error {
+func (a topicCommands) trimPartitions(ctx context.Context, c *client.Client, args []string, trim client.TrimLog, acceptsLoss bool) error {
 	partitions, err := namedPartitionOr(args, func() (led []uint32, _ error) {
 		t, err := c.Topic(ctx, args[0])
 		if err != nil {
@@ -218,7 +220,12 @@ func (a topicCommands) trimPartitions(ctx context.Context, c *client.Client, arg
 	if err != nil {
 		return err
 	}
-	consumers := a.consumersOf(ctx, c, args[0]) // before any of them skips the removed events
+	readers := a.readersOf(ctx, c, args[0]) // before any of them skips the removed events
+	if !trim.DryRun && !acceptsLoss {
+		if err := checkTrim(ctx, c, args[0], partitions, trim, readers); err != nil {
+			return err
+		}
+	}
 	var results []*client.LogTrimmed
 	t := command.Table{Header: []string{"TOPIC", "PARTITION", "START", "REMOVED"}}
 	for i, partition := range partitions {
@@ -232,9 +239,7 @@ func (a topicCommands) trimPartitions(ctx context.Context, c *client.Client, arg
 		results = append(results, result)
 		t.Row(args[0], partition, result.Start, result.Removed)
 	}
-	for _, consumer := range consumers {
-		a.warnOfUnhandled(consumer, unhandledAmong(results, consumer))
-	}
+	readers.report(func(consumer *client.Consumer) uint64 { return unhandledAmong(results, consumer) })
 	return a.Print(map[string]any{"name": args[0], "partitions": results, "dry_run": trim.DryRun}, func(b *bytes.Buffer) {
 		t.Write(b, a.Color)
 		if trim.DryRun {

@@ -1,0 +1,158 @@
+package ask
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
+	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/plural"
+)
+
+const (
+	// consumersTimeout keeps consumers that don't answer from holding up an operator who has to make room.
+	consumersTimeout = 5 * time.Second
+
+	acceptUnreadHelp = "also remove events that a consumer or a Kafka\ngroup hasn't handled"
+)
+
+func errUnread(topic string) error {
+	return command.Usage("nothing was removed, because topic %q may have events that are still to be handled: "+
+		"let its consumers catch up, or add --accept-loss", topic)
+}
+
+// readers has the consumers and the Kafka groups of a topic, for a command that is about to remove events.
+type readers struct {
+	warnings io.Writer
+	known    []*client.Consumer
+	// hasDoubts means that there may be further readers, or that it is unknown how far one has got.
+	hasDoubts bool
+}
+
+// readersOf warns of what it can't find out.
+func (a topicCommands) readersOf(ctx context.Context, c *client.Client, topic string) *readers {
+	ctx, cancel := context.WithTimeout(ctx, consumersTimeout)
+	defer cancel()
+	r := &readers{warnings: a.Err}
+	list, err := c.Consumers(ctx)
+	switch {
+	case errors.Is(err, client.CodeNotFound): // an older node has no consumers
+	case err != nil:
+		r.doubt("whether consumers have handled the events: %s", command.Escape(err.Error()))
+	default:
+		r.addConsumers(ctx, c, topic, list.Consumers)
+		r.addGroups(ctx, c, topic)
+	}
+	return r
+}
+
+func (r *readers) doubt(format string, args ...any) {
+	r.hasDoubts = true
+	_, _ = fmt.Fprintf(r.warnings, "warning: it is unknown "+format+"\n", args...)
+}
+
+func (r *readers) addConsumers(ctx context.Context, c *client.Client, topic string, all []client.Consumer) {
+	for _, listed := range all {
+		if listed.Topic != topic && listed.Topic != "" {
+			continue
+		}
+		consumer, err := c.Consumer(ctx, listed.Name)
+		if err != nil || consumer.Problem != "" || consumer.Unknown > 0 {
+			r.doubt("how far consumer %q has got in some partitions", listed.Name)
+		}
+		if err == nil && consumer.Topic == topic {
+			r.known = append(r.known, consumer)
+		}
+	}
+}
+
+// addGroups describes the groups of Kafka's clients as if they were consumers of only one topic.
+func (r *readers) addGroups(ctx context.Context, c *client.Client, topic string) {
+	groups, err := kafkaGroups(ctx, c)
+	if err != nil {
+		r.doubt("whether Kafka's groups have handled the events: %s", command.Escape(err.Error()))
+	}
+	for _, listed := range groups {
+		if !slices.Contains(listed.Topics, topic) && listed.Problem == "" {
+			continue
+		}
+		group, err := c.KafkaGroup(ctx, listed.Name)
+		if err != nil || isInDoubt(group, topic) {
+			r.doubt("how far group %q has got in some partitions", listed.Name)
+		}
+		if err == nil {
+			r.known = append(r.known, asConsumerOf(topic, group))
+		}
+	}
+}
+
+// isInDoubt reports whether a group's lag in a topic is unknown. A stopped group's lag leaves out what it would skip.
+func isInDoubt(group *client.KafkaGroup, topic string) bool {
+	return slices.ContainsFunc(group.Partitions, func(p client.KafkaGroupPartition) bool {
+		return p.Topic == topic && (group.Stopped != "" || group.Unknown > 0 && p.Lag == nil)
+	})
+}
+
+// report names each reader that would miss events, and reports whether it is certain that none would.
+func (r *readers) report(missed func(*client.Consumer) uint64) (isRead bool) {
+	isRead = !r.hasDoubts
+	for _, consumer := range r.known {
+		if events := missed(consumer); events > 0 {
+			isRead = false
+			_, _ = fmt.Fprintf(r.warnings, "warning: consumer %q hasn't handled %s that this removes\n",
+				consumer.Name, plural.Of(int(events), "event"))
+		}
+	}
+	return isRead
+}
+
+func asConsumerOf(topic string, group *client.KafkaGroup) *client.Consumer {
+	consumer := &client.Consumer{Name: group.Name}
+	for _, p := range group.Partitions {
+		if p.Topic != topic || p.Offset == nil {
+			continue
+		}
+		consumer.Partitions = append(consumer.Partitions, client.ConsumerPartition{Partition: p.Partition, Cursor: "committed", Offset: *p.Offset})
+		if p.Lag != nil {
+			consumer.Lag += *p.Lag
+		}
+	}
+	return consumer
+}
+
+// unhandledAmong counts the trimmed events that lie after a consumer's cursors.
+func unhandledAmong(trims []*client.LogTrimmed, consumer *client.Consumer) (events uint64) {
+	cursors := map[uint32]uint64{}
+	for _, p := range consumer.Partitions {
+		if p.Cursor != "" {
+			cursors[p.Partition] = p.Offset
+		}
+	}
+	for _, trim := range trims {
+		if cursor, known := cursors[trim.Partition]; known && cursor < trim.Start {
+			events += min(trim.Start-cursor, trim.Removed)
+		}
+	}
+	return events
+}
+
+// checkTrim refuses a trim that would remove events which some reader hasn't handled.
+func checkTrim(ctx context.Context, c *client.Client, topic string, partitions []uint32, trim client.TrimLog, r *readers) error {
+	var results []*client.LogTrimmed
+	trim.DryRun = true
+	for i := 0; i < len(partitions) && len(r.known) > 0 && !r.hasDoubts; i++ {
+		result, err := c.TrimLog(ctx, topic, partitions[i], trim)
+		if err != nil {
+			return failedDryRun(err)
+		}
+		results = append(results, result)
+	}
+	if !r.report(func(consumer *client.Consumer) uint64 { return unhandledAmong(results, consumer) }) {
+		return errUnread(topic)
+	}
+	return nil
+}
