@@ -33,7 +33,7 @@ type Kafka struct {
 	CreatePartitions int
 
 	// CompactDelete says what a new topic with cleanup.policy=compact,delete gets. With "clean" it is a compacted topic with a
-	// retention. With "expire" it has only the retention, unless it asks for a maximum lag. Default: "expire". [kafka.compact_delete]
+	// retention. With "expire" it has only the retention, unless it asks for a maximum lag. Default: "clean". [kafka.compact_delete]
 	CompactDelete string
 
 	// SecondBind and SecondAdvertise are like Bind and Advertise, for clients in another network, who reach the nodes at

@@ -86,7 +86,7 @@ var settings = []setting{
 	{"kafka.tls_key", func(c *Config) any { return &c.Kafka.Key }, "Its private key.", "/etc/rivven/kafka.key"},
 	{"kafka.tls_min_version", func(c *Config) any { return &c.Kafka.MinTLSVersion }, "The oldest version of TLS that Kafka's clients may use: \"1.2\" or \"1.3\". Default: \"1.2\".", "\"1.3\""},
 	{"kafka.create_partitions", func(c *Config) any { return &c.Kafka.CreatePartitions }, "If a client asks for a topic that doesn't exist, it is created with so many partitions. Default: it is refused.", "6"},
-	{"kafka.compact_delete", func(c *Config) any { return &c.Kafka.CompactDelete }, "With \"clean\", a new topic with cleanup.policy=compact,delete is compacted and has a retention, as in Kafka.\nWith \"expire\", it has only the retention. Default: \"expire\".", "clean"},
+	{"kafka.compact_delete", func(c *Config) any { return &c.Kafka.CompactDelete }, "With \"clean\", a new topic with cleanup.policy=compact,delete is compacted and has a retention, as in Kafka.\nWith \"expire\", it has only the retention, and takes records above 1 MiB. Default: \"clean\".", "clean"},
 
 	{"backup.to", func(c *Config) any { return &c.Backup.To }, "Where the cluster writes its restore points: a directory, or\ns3://BUCKET/PREFIX?endpoint=URL&region=NAME&addressing=host&credentials=instance, with any of these options. Default: nowhere.", "s3://backups/prod"},
 	{"backup.every", func(c *Config) any { return (*period)(&c.Backup.Every) }, "The time between two restore points. Default: 5m.", "1m"},

@@ -231,7 +231,7 @@ func TestKafkaProgramStreamsWithWindows(t *testing.T) {
 	t.Parallel()
 	const words, perRound, changelog = 100, 10, "windowed-store-changelog"
 	java := javaWith(t, "KAFKA_STREAMS_LIBS")
-	k := startKafkaHost(t, createsTopics+"    compact_delete: clean\n")
+	k := startKafkaHost(t, createsTopics)
 	for round := 1; round <= 2; round++ { // the second has to restore its counts from the cleaned changelog
 		k.feed(k.brokers, "words", words*perRound, func(i int) string { return fmt.Sprint(i, ":word", i%words) })
 		_, stop := k.launch(java, "testdata/WindowedCount.java", k.brokers, t.TempDir())

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/hupe1980/rivven-cluster/node"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
 
 // The producer's compressed batches are stored untouched, and the survivors fill several carriers.
@@ -65,9 +66,40 @@ func TestCompactedTopic(t *testing.T) {
 	}
 }
 
-func TestCompactDeleteIsCleanedOnlyIfAskedFor(t *testing.T) {
-	const both = "cleanup.policy=compact,delete"
+func TestCompactDeleteIsCleanedByDefault(t *testing.T) {
+	const name, keys, total = "sessions", 101, 6040
+	c := startCluster(t, nil)
+	w := c.dial(0)
+	wantCode(t, "creating", w.createTopic(name, 1, "cleanup.policy=compact,delete", "segment.ms=1000"), nil)
+	if got := c.described(name).Settings; got["log.compact"] != "true" || got["log.compact.delete"] != "true" {
+		t.Fatalf("the topic has %v", got)
+	}
+	records := make([]*kgo.Record, total)
+	for i := range records {
+		records[i] = kgo.KeyStringRecord(fmt.Sprint(i%keys), fmt.Sprint(i))
+	}
+	must(t, c.client(kgo.DefaultProduceTopic(name)).ProduceSync(c.ctx, records...).FirstErr())
+	c.until("only the last record of each key is served", func() bool {
+		got := w.records(fetchRequest(name, 0))
+		return len(got) > 0 && got[0].Offset == records[total-keys].Offset
+	})
+}
+
+func TestTopicWithoutACleanerRefusesToPromiseOne(t *testing.T) {
 	c := startNodes(t, 1, nil)
+	w := c.dial(0)
+	wantCode(t, "creating", w.createTopic("plain", 1), nil)
+	wantCode(t, "adding compaction", w.alter("plain", "cleanup.policy+=compact"), kerr.InvalidConfig)
+
+	// A topic that already has the policy without a cleaner takes other changes, and the same policy again.
+	stored := &topic.Settings{"log.kafka.cleanup.policy": "compact,delete"}
+	must(t, c.nodes[0].Topics().Create(c.ctx, "old", topic.Config{Partitions: 1, ReplicationFactor: 1, Settings: stored}))
+	wantCode(t, "replacing", w.replace("old", "cleanup.policy=compact,delete", "retention.ms=60000"), nil)
+}
+
+func TestCompactDeleteOnlyExpiresIfAskedTo(t *testing.T) {
+	const both = "cleanup.policy=compact,delete"
+	c := startNodes(t, 1, func(cfg *node.Config) { cfg.Kafka.CompactDelete = "expire" })
 	w := c.dial(0)
 	wantCode(t, "creating", w.createTopic("as-before", 1, both), nil)
 	wantCode(t, "creating with the largest lag", w.createTopic("unlimited", 1, both, "max.compaction.lag.ms=9223372036854775807"), nil)
@@ -80,14 +112,14 @@ func TestCompactDeleteIsCleanedOnlyIfAskedFor(t *testing.T) {
 	wantCode(t, "switching a topic without a cleaner", w.alter("as-before", "cleanup.policy=compact"), kerr.InvalidConfig)
 }
 
-func startCleaningAll(t *testing.T) *cluster {
+func startWithDefaultRetention(t *testing.T) *cluster {
 	return startCluster(t, func(cfg *node.Config) {
-		cfg.Kafka.CompactDelete, cfg.LogDefaults = "clean", map[string]string{"log.max_age": "7d"}
+		cfg.LogDefaults = map[string]string{"log.max_age": "7d"}
 	})
 }
 
 func TestToolsSwitchBetweenCompactAndCompactDelete(t *testing.T) {
-	c := startCleaningAll(t)
+	c := startWithDefaultRetention(t)
 	w := c.dial(0)
 	want := func(name, maxAge string, own ...string) {
 		t.Helper()
@@ -116,7 +148,7 @@ func TestToolsSwitchBetweenCompactAndCompactDelete(t *testing.T) {
 
 func TestCompactDeleteTopicIsTrimmedAndExpires(t *testing.T) {
 	const name = "windows"
-	c := startCleaningAll(t)
+	c := startWithDefaultRetention(t)
 	w := c.dial(0)
 	wantCode(t, "creating", w.createTopic(name, 1, "cleanup.policy=compact,delete"), nil)
 	client := c.client(kgo.DefaultProduceTopic(name), kgo.RecordPartitioner(kgo.ManualPartitioner()))

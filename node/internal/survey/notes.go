@@ -29,7 +29,7 @@ func (v *View) unboundedNotes() []client.StatusNote {
 	note.Message = fmt.Sprintf("nothing limits the size of %s with cleanup.policy=compact,delete, such as %s, because there is neither a cleaner nor a retention",
 		plural.Of(len(note.Topics), "topic"), note.Topics[0])
 	note.NextStep = fmt.Sprintf(`set a retention, as with "rivven-node topics update %s --set log.max_age=7d"; `+
-		`or set kafka.compact_delete to "clean" on all nodes, and copy the records to a new topic`, note.Topics[0])
+		"or copy the records to a new topic, which gets a cleaner", note.Topics[0])
 	return []client.StatusNote{note}
 }
 
