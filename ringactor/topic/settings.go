@@ -19,6 +19,7 @@ import (
 //	log.max_age    how long a replicated log keeps its events, such as 90s, 12h or 7d; at least 1s
 //	log.max_bytes  how much it keeps of each partition, such as 500MiB or 10GB; at least 1KiB
 //	log.records    true if each event has a key, headers and its producer's time; fixed when the topic is created
+//	log.key_hash   murmur2 or xxh64, with which Go's producers find the partition of a key; also fixed
 //	log.compact    true if only the last record of each key is kept; also fixed, see docs/cluster/compaction.md
 //	               (such a topic takes a retention only with log.compact.delete=true)
 //

@@ -160,7 +160,7 @@ func TestCompressedBatchesStayCompressed(t *testing.T) {
 	for _, name := range []string{"orders", "own"} {
 		simulate(t, testkit.Scenario{}, func(c *cluster) {
 			c.create(name, topic.Config{Partitions: 1, ReplicationFactor: 2})
-			n, events := c.outsider(name), slices.Repeat([]string{numbered(1, 1024)}, 1024)
+			n, events := c.outsider(name), slices.Repeat([]string{numbered(1, 1023)}, 1024)
 			c.append(n, name, "tea")
 			c.set(name, "log.compression", "s2")
 			c.sleep(time.Second)

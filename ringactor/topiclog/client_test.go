@@ -39,10 +39,13 @@ func TestEventsAreReadThroughAnyNode(t *testing.T) {
 		}
 		c.expectLost(c.Node(1), "orders", topiclog.Cursor{Offset: 5}, 4)
 
-		largest := strings.Repeat("x", storage.MaxBytes)
-		c.expect(c.follower("orders"), "orders", c.append(c.follower("orders"), "orders", largest), largest)
-		most := slices.Repeat([]string{"sixteen bytes .."}, storage.MaxEvents)
-		c.expect(c.follower("orders"), "orders", c.append(c.follower("orders"), "orders", most...), most...)
+		c.create("plains", withRecords("false"))
+		for overhead, name := range []string{"plains", "orders"} { // a record takes one more byte
+			n, largest := c.follower(name), strings.Repeat("x", storage.MaxBytes-overhead)
+			c.expect(n, name, c.append(n, name, largest), largest)
+			most := slices.Repeat([]string{"sixteen bytes .."[overhead:]}, storage.MaxEvents)
+			c.expect(n, name, c.append(n, name, most...), most...)
+		}
 	})
 }
 

@@ -34,5 +34,5 @@ func ExampleProducer() {
 		}
 		return producer.Flush(ctx)
 	})
-	// Output: partition 1, offset 1, error <nil>
+	// Output: partition 3, offset 1, error <nil>
 }

@@ -20,7 +20,8 @@ func TestFetchReadsEachByteAboutOnce(t *testing.T) {
 	size := await.ScaleLong(4, 32) << 20
 	for _, name := range []string{"orders", "own"} {
 		simulate(t, testkit.Scenario{}, func(c *cluster) {
-			c.create(name, topic.Config{Partitions: 1, ReplicationFactor: 1})
+			plain := &topic.Settings{"log.records": "false"} // so that 64 events fill a page exactly
+			c.create(name, topic.Config{Partitions: 1, ReplicationFactor: 1, Settings: plain})
 			n := c.outsider(name)
 			c.fill(n, name, 1, size>>18)
 			sent, page := c.traffic(), topiclog.Page{}

@@ -69,12 +69,12 @@ func (p *Producer) plan(ctx context.Context, records []Record) (partitions []uin
 	if err := ctx.Err(); err != nil {
 		return nil, f, fmt.Errorf("%w: the events were not sent: %w", partition.ErrUnavailable, err)
 	}
-	var count uint32
+	var keys keyMap
 	partitions = make([]uint32, len(records))
 	for i := range records {
 		r := &records[i]
-		if count == 0 && r.dependsOnTopic() {
-			if count, f, err = p.awaitTopic(ctx); err != nil {
+		if keys.count == 0 && r.dependsOnTopic() {
+			if keys, f, err = p.awaitTopic(ctx); err != nil {
 				return nil, f, err
 			}
 		}
@@ -86,7 +86,7 @@ func (p *Producer) plan(ctx context.Context, records []Record) (partitions []uin
 		}
 		partitions[i] = r.Partition
 		if r.Key != nil {
-			partitions[i] = p.hash.partitionOf(r.Key, count)
+			partitions[i] = keys.hash.partitionOf(r.Key, keys.count)
 		}
 	}
 	if p.client.isCompacted(p.topic) {

@@ -59,5 +59,5 @@ func SharedProducer(system *actor.ActorSystem, topic string) *Producer {
 func (p *Producer) isObsolete() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.made > 0 && len(p.lanes) == 0 && p.partitionCount() == 0
+	return p.made > 0 && len(p.lanes) == 0 && p.keyMap().count == 0
 }

@@ -157,7 +157,7 @@ func TestKeysChooseTheirPartitionsByXXH64(t *testing.T) {
 				c.check(err == nil && got == want, "key %q has partition %d, want %d; error %v", key, got, want, err)
 			}
 		}
-		c.must(c.topics().Create(c.ctx, "orders", topic.Config{Partitions: 4}))
+		c.must(c.topics().Create(c.ctx, "orders", topic.Config{Partitions: 4, Settings: &topic.Settings{"log.key_hash": "xxh64"}}))
 		expect(4)
 		c.must(c.topics().AddPartitions(c.ctx, "orders", 7))
 		c.sleep(time.Second)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -25,15 +26,22 @@ const (
 	TagPartitionActors = "cluster$partition-actors"
 )
 
-// tagRecords is the one of a node's patterns whose new topics have records by default.
-const tagRecords = "cluster$records"
+const (
+	// tagRecords is the pattern of a node's setting logs.topics, whose new topics have records at any feature level.
+	tagRecords = "cluster$records"
+	// tagOwnStorage lists the positions in TagTopics of the patterns whose topics aren't kept in the library's files.
+	tagOwnStorage = "cluster$own"
+)
 
 // TopicTags returns the tags by which a node declares its topics and partition actors.
 func TopicTags(declarations []topichost.Declaration, kinds []topichost.ActorKind) map[string]string {
 	tags := map[string]string{}
 	add := func(tag, value string) { tags[tag] = strings.TrimPrefix(tags[tag]+","+value, ",") }
-	for _, d := range declarations {
+	for i, d := range declarations {
 		add(TagTopics, d.Pattern)
+		if !d.IsBuiltIn {
+			add(tagOwnStorage, strconv.Itoa(i))
+		}
 		if d.PrefersRecords {
 			tags[tagRecords] = d.Pattern
 		}

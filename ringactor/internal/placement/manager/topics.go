@@ -99,7 +99,7 @@ func (r *topicRequests) createTopic(ctx actor.Context, request *partition.Create
 		done(ctx, failed(partition.CodeInvalid, "topic %q with replication factor %d: want 1 to %d", request.GetName(), factor, metadata.MaxReplicationFactor))
 		return
 	}
-	request, failure := r.settleRecords(r.withDefaults(request))
+	request, failure := r.settleForm(r.withDefaults(request))
 	if failure != nil {
 		done(ctx, failure)
 		return
@@ -126,9 +126,19 @@ func (r *topicRequests) createTopic(ctx actor.Context, request *partition.Create
 	r.proposeCreation(ctx, command, done)
 }
 
+func minimumRuleOf(request *partition.CreateTopic, level uint32) metadata.MinimumRule {
+	switch {
+	case level < featurelevel.MinimumRules:
+		return metadata.MinimumRule_MINIMUM_RULE_UNKNOWN
+	case request.GetMinIsr() != 0:
+		return metadata.MinimumRule_MINIMUM_RULE_CHOSEN
+	}
+	return metadata.MinimumRule_MINIMUM_RULE_FOLLOWS
+}
+
 // wasCreatedBy reports whether an earlier attempt at a request has created a topic. The controller may have marked its id.
 func wasCreatedBy(t *metadata.Topic, request *partition.CreateTopic) bool {
-	isMarked := bytes.Equal(t.GetId(), logsettings.RecordsID(request.GetId())) || bytes.Equal(t.GetId(), logsettings.CompactedID(request.GetId()))
+	isMarked := logsettings.IsMarked(t.GetId(), request.GetId())
 	return bytes.Equal(t.GetId(), request.GetId()) || !request.GetAdopt() && isMarked
 }
 
