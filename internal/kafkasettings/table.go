@@ -70,7 +70,7 @@ var All = []*Setting{
 	// These are honoured.
 	retentionMs,
 	retentionBytes,
-	{Name: "min.insync.replicas", BrokerName: "min.insync.replicas", values: ints(1, math.MaxInt32), standardIn: majority, twin: &minInSync, refuseIn: refuseMinimum},
+	{Name: "min.insync.replicas", BrokerName: "min.insync.replicas", values: ints(1, math.MaxInt32), standardIn: defaultMinimum, twin: &minInSync, refuseIn: refuseMinimum},
 	{Name: "unclean.leader.election.enable", BrokerName: "unclean.leader.election.enable", values: booleans, standard: "false", twin: &uncleanElection},
 	{Name: "compression.type", BrokerName: "compression.type", values: oneOf("producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"), standardIn: standardCompression, twin: &compression},
 	{Name: MaxMessageBytes, BrokerName: "message.max.bytes", values: ints(0, math.MaxInt32), standard: "1048588", twin: &maxBatch},

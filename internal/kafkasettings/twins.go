@@ -57,17 +57,23 @@ var maxBytes = twin{
 
 var minInSync = twin{
 	name: "the topic's minimum in sync (--min-in-sync)",
-	read: func(t Topic) string { return textIf(strconv.Itoa(t.MinInSync) != majority(t), t.MinInSync) },
+	read: func(t Topic) string { return textIf(strconv.Itoa(t.MinInSync) != defaultMinimum(t), t.MinInSync) },
 	write: func(c *Change, value string) {
-		if value == "" {
-			value = majority(c.Topic)
-		}
+		c.MinInSyncFollows = value == ""
 		c.MinInSync = int(number(value))
+		if c.MinInSyncFollows {
+			c.MinInSync = c.ReplicationFactor/2 + 1
+		}
 		c.SetsMinInSync = true
 	},
 }
 
-func majority(t Topic) string { return strconv.Itoa(t.ReplicationFactor/2 + 1) }
+func defaultMinimum(t Topic) string {
+	if t.MinInSyncFollows {
+		return strconv.Itoa(t.MinInSync)
+	}
+	return strconv.Itoa(t.ReplicationFactor/2 + 1)
+}
 
 func refuseMinimum(t Topic, value string) error {
 	if number(value) > int64(t.ReplicationFactor) {

@@ -4295,6 +4295,7 @@ components:
           - records_hidden
           - ledger_searching
           - readers_held_back
+          - topic_minimum_low
         nodes:
           items: {$ref: '#/components/schemas/NodeID'}
           type: array
@@ -5866,6 +5867,7 @@ components:
         tracked: {type: boolean, description: '`tracked` is true if the app''s replicas report who has the data. Nothing is known about the data of other topics.'}
         min_in_sync: {type: integer, minimum: 1}
         unclean_election: {type: boolean, description: An offline partition may lose acknowledged writes in order to get a leader.}
+        min_in_sync_follows: {type: boolean, description: '`min_in_sync_follows` is true if the minimum follows the replication factor. It rises once enough replicas are in sync.'}
         settings:
           additionalProperties: {type: string}
           type: object
@@ -6170,7 +6172,7 @@ components:
     UpdateTopic:
       properties:
         replication_factor: {type: integer, maximum: 16, minimum: 1}
-        min_in_sync: {type: integer, maximum: 16, minimum: 1}
+        min_in_sync: {type: integer, maximum: 16, minimum: 0, description: '0: a majority, which follows the replication factor.'}
         unclean_election: {type: boolean, description: An offline partition may lose acknowledged writes in order to get a leader.}
         settings: {$ref: '#/components/schemas/TopicSettingsChange', description: '`settings` changes single keys of the topic''s settings.'}
       additionalProperties: false

@@ -153,9 +153,10 @@ func (s topicHandlers) updateTopic(_ http.ResponseWriter, r *http.Request, decod
 	}
 	if in.MinInSync != nil {
 		update.MinInSync = int(*in.MinInSync)
+		update.MinInSyncFollows = *in.MinInSync == 0
 	}
-	if in.ReplicationFactor != nil && update.ReplicationFactor == 0 || in.MinInSync != nil && update.MinInSync == 0 {
-		return nil, invalid("the replication factor and the minimum must be at least 1: leave out the one that should stay")
+	if in.ReplicationFactor != nil && update.ReplicationFactor == 0 {
+		return nil, invalid("the replication factor must be at least 1: leave it out if it should stay")
 	}
 	return nil, s.topics().Update(r.Context(), r.PathValue("name"), update)
 }
@@ -232,7 +233,7 @@ func topicOf(d topic.Description) client.Topic {
 	out := client.Topic{
 		Name: d.Name, ID: d.ID, ReplicationFactor: uint32(d.ReplicationFactor), Tracked: d.Tracked, MinInSync: uint32(d.MinInSync),
 		UncleanElection: d.UncleanElection, Settings: d.Settings, MayBeStale: d.MayBeStale, UnknownID: d.UnknownID, Warnings: d.Warnings,
-		Partitions: make([]client.Partition, 0, len(d.Partitions)),
+		Partitions: make([]client.Partition, 0, len(d.Partitions)), MinInSyncFollows: d.MinInSyncFollows,
 	}
 	for i := range d.Partitions {
 		out.Partitions = append(out.Partitions, partitionOf(&d.Partitions[i]))

@@ -67,7 +67,7 @@ const (
 	CauseTopicRetentionOff  Cause = "topic_retention_off"  // 70: a restore has turned off the retention of a log
 	CauseMoveLacksRoom      Cause = "move_lacks_room"      // 71: no disk has room for a replica of a log that must move
 	CauseBackupShort        Cause = "backup_short"         // 72: the newest restore point lacks the end of a log
-	CauseKafkaGroupStopped  Cause = "kafka_group_stopped"  // 73: a Kafka group waits for a reset after a restore
+	CauseKafkaGroupStopped  Cause = "kafka_group_stopped"  // 73: a Kafka group waits for a reset after a restore or a loss
 	CauseKafkaGroupsLimit   Cause = "kafka_groups_limit"   // 74: Kafka's groups or members are near their limit
 	CauseKafkaNodeLimit     Cause = "kafka_node_limit"     // 75: Kafka's clients are near a limit of a node
 	CauseTokensDiffer       Cause = "tokens_differ"        // 76: the nodes accept different tokens
@@ -77,6 +77,7 @@ const (
 	CauseRecordsHidden      Cause = "records_hidden"       // 80: records of lost transactions wait for a decision
 	CauseLedgerSearching    Cause = "ledger_searching"     // 81: the logs are being searched for lost transactions
 	CauseReadersHeldBack    Cause = "readers_held_back"    // 82: a transaction of logs has been open for five minutes
+	CauseTopicMinimumLow    Cause = "topic_minimum_low"    // 83: a minority of a topic's copies can acknowledge writes
 
 	// End of what is generated.
 )

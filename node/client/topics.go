@@ -37,8 +37,8 @@ type ReplicaCopy struct {
 // UpdateTopic lists the settings of a topic to change. Nil keeps a setting.
 type UpdateTopic struct {
 	ReplicationFactor *uint32 `json:"replication_factor,omitempty" jsonschema:"minimum=1,maximum=16"`
-	MinInSync         *uint32 `json:"min_in_sync,omitempty" jsonschema:"minimum=1,maximum=16"`
-	UncleanElection   *bool   `json:"unclean_election,omitempty"` // an offline partition may lose acknowledged writes in order to get a leader
+	MinInSync         *uint32 `json:"min_in_sync,omitempty" jsonschema:"maximum=16"` // 0: a majority, which follows the replication factor
+	UncleanElection   *bool   `json:"unclean_election,omitempty"`                    // an offline partition may lose acknowledged writes in order to get a leader
 	// Settings changes single keys of the topic's settings.
 	Settings *TopicSettingsChange `json:"settings,omitempty"`
 }

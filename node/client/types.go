@@ -135,6 +135,8 @@ type Topic struct {
 	Tracked         bool   `json:"tracked"`
 	MinInSync       uint32 `json:"min_in_sync,omitempty" jsonschema:"minimum=1"`
 	UncleanElection bool   `json:"unclean_election,omitempty"` // an offline partition may lose acknowledged writes in order to get a leader
+	// MinInSyncFollows is true if the minimum follows the replication factor. It rises once enough replicas are in sync.
+	MinInSyncFollows bool `json:"min_in_sync_follows,omitempty"`
 	// Settings is the small map that the topic's replicas receive.
 	Settings map[string]string `json:"settings,omitempty"`
 	// Warnings has a sentence for each setting that probably doesn't do what was meant. A watch leaves it out.

@@ -549,7 +549,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: A Kafka group waits for a reset after a restore
+          summary: A Kafka group waits for a reset after a restore or a loss
           description: The group's consumers get an error instead of events.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenkafkagroupstopped
 
@@ -633,6 +633,15 @@ groups:
           summary: A transaction of logs has been open for five minutes
           description: Readers of committed records get nothing after its first record in a partition.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenreadersheldback
+
+      - alert: RivvenTopicMinimumLow
+        expr: max by (job) (rivven_health_findings{cause="topic_minimum_low"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: A minority of a topic's copies can acknowledge writes
+          description: While other replicas are away, the loss of one disk can cost acknowledged writes.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivventopicminimumlow
 
       # End of what is generated.
 

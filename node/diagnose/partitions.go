@@ -100,7 +100,7 @@ func orFewerReplicas(p *Partition, nodes int) string {
 	case nodes == 0, !p.Kind && !p.Observed:
 		return ""
 	case !p.Kind:
-		return fmt.Sprintf(`, or accept less redundancy with "rivven-node topics update %s --replication-factor %d --min-in-sync %d"`, p.Name, nodes, nodes/2+1)
+		return fmt.Sprintf(`, or accept less redundancy with "rivven-node topics update %s --replication-factor %d --min-in-sync 0"`, p.Name, nodes)
 	}
 	return fmt.Sprintf(`, or accept less redundancy with "rivven-node kinds update %s --replicas %d"`, p.Name, nodes)
 }

@@ -60,7 +60,7 @@ func (t *topicChanges) onUpdate(c *metadata.UpdateTopicConfig) {
 	for _, s := range c.SetSettings {
 		keys = append(keys, s.GetKey())
 	}
-	if len(keys) == 0 || c.ReplicationFactor != nil || c.MinIsr != nil || c.UncleanElection != nil {
+	if len(keys) == 0 || c.ReplicationFactor != nil || c.MinIsr != nil || c.MinimumFollows || c.UncleanElection != nil {
 		now := t.after.Topic(c.Name)
 		t.topicEvent(c.Name, "has replication factor %d, minimum %d, unclean elections %t", now.GetReplicationFactor(), now.GetMinIsr(), now.GetUncleanElection())
 	}

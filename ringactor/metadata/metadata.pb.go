@@ -74,6 +74,58 @@ func (NodeState) EnumDescriptor() ([]byte, []int) {
 	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{0}
 }
 
+// MinimumRule says who decides a topic's min_isr. It needs feature level 13.
+type MinimumRule int32
+
+const (
+	// The topic is older than that level, so its minimum may be a user's or a default.
+	MinimumRule_MINIMUM_RULE_UNKNOWN MinimumRule = 0
+	// It follows the replication factor, by the rules of topic_minimum.go.
+	MinimumRule_MINIMUM_RULE_FOLLOWS MinimumRule = 1
+	MinimumRule_MINIMUM_RULE_CHOSEN  MinimumRule = 2
+)
+
+// Enum value maps for MinimumRule.
+var (
+	MinimumRule_name = map[int32]string{
+		0: "MINIMUM_RULE_UNKNOWN",
+		1: "MINIMUM_RULE_FOLLOWS",
+		2: "MINIMUM_RULE_CHOSEN",
+	}
+	MinimumRule_value = map[string]int32{
+		"MINIMUM_RULE_UNKNOWN": 0,
+		"MINIMUM_RULE_FOLLOWS": 1,
+		"MINIMUM_RULE_CHOSEN":  2,
+	}
+)
+
+func (x MinimumRule) Enum() *MinimumRule {
+	p := new(MinimumRule)
+	*p = x
+	return p
+}
+
+func (x MinimumRule) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (MinimumRule) Descriptor() protoreflect.EnumDescriptor {
+	return file_ringactor_metadata_metadata_proto_enumTypes[1].Descriptor()
+}
+
+func (MinimumRule) Type() protoreflect.EnumType {
+	return &file_ringactor_metadata_metadata_proto_enumTypes[1]
+}
+
+func (x MinimumRule) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use MinimumRule.Descriptor instead.
+func (MinimumRule) EnumDescriptor() ([]byte, []int) {
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{1}
+}
+
 type KindType int32
 
 const (
@@ -121,11 +173,11 @@ func (x KindType) String() string {
 }
 
 func (KindType) Descriptor() protoreflect.EnumDescriptor {
-	return file_ringactor_metadata_metadata_proto_enumTypes[1].Descriptor()
+	return file_ringactor_metadata_metadata_proto_enumTypes[2].Descriptor()
 }
 
 func (KindType) Type() protoreflect.EnumType {
-	return &file_ringactor_metadata_metadata_proto_enumTypes[1]
+	return &file_ringactor_metadata_metadata_proto_enumTypes[2]
 }
 
 func (x KindType) Number() protoreflect.EnumNumber {
@@ -134,7 +186,7 @@ func (x KindType) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use KindType.Descriptor instead.
 func (KindType) EnumDescriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{1}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{2}
 }
 
 type Node struct {
@@ -342,6 +394,8 @@ type Topic struct {
 	Settings []*TopicSetting `protobuf:"bytes,17,rep,name=settings,proto3" json:"settings,omitempty"`
 	// Feature level 8. RankCopies has switched on the rules of tracking_rollcalls.go.
 	ConfirmsDrops bool `protobuf:"varint,18,opt,name=confirms_drops,json=confirmsDrops,proto3" json:"confirms_drops,omitempty"`
+	// Feature level 13.
+	MinimumRule   MinimumRule `protobuf:"varint,19,opt,name=minimum_rule,json=minimumRule,proto3,enum=rivven.metadata.v1.MinimumRule" json:"minimum_rule,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -502,6 +556,13 @@ func (x *Topic) GetConfirmsDrops() bool {
 	return false
 }
 
+func (x *Topic) GetMinimumRule() MinimumRule {
+	if x != nil {
+		return x.MinimumRule
+	}
+	return MinimumRule_MINIMUM_RULE_UNKNOWN
+}
+
 // TopicSetting is one entry of a topic's settings. They mean nothing to the metadata, which only bounds them.
 type TopicSetting struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -598,8 +659,10 @@ type Partition struct {
 	Found *LogEnd `protobuf:"bytes,21,opt,name=found,proto3" json:"found,omitempty"`
 	// What the leader has reported: the members of the isr that lag but can't leave it, and the replicas to whose
 	// nodes it has no connection.
-	Lagging       []uint64 `protobuf:"varint,22,rep,packed,name=lagging,proto3" json:"lagging,omitempty"`
-	Unreachable   []uint64 `protobuf:"varint,23,rep,packed,name=unreachable,proto3" json:"unreachable,omitempty"`
+	Lagging     []uint64 `protobuf:"varint,22,rep,packed,name=lagging,proto3" json:"lagging,omitempty"`
+	Unreachable []uint64 `protobuf:"varint,23,rep,packed,name=unreachable,proto3" json:"unreachable,omitempty"`
+	// Feature level 13. The epochs below this one are from before the partition's last accepted loss. 0: it had none.
+	LossEpoch     uint64 `protobuf:"varint,24,opt,name=loss_epoch,json=lossEpoch,proto3" json:"loss_epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -793,6 +856,13 @@ func (x *Partition) GetUnreachable() []uint64 {
 		return x.Unreachable
 	}
 	return nil
+}
+
+func (x *Partition) GetLossEpoch() uint64 {
+	if x != nil {
+		return x.LossEpoch
+	}
+	return 0
 }
 
 // Kind describes replicated actors of an application. Each of its partitions is a Raft group.
@@ -1560,7 +1630,9 @@ type CreateTopic struct {
 	// Without it, such a topic begins with a recovery, which finds any data that nodes store under its id.
 	Cluster string `protobuf:"bytes,10,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	// Feature level 7. In any order.
-	Settings      []*TopicSetting `protobuf:"bytes,11,rep,name=settings,proto3" json:"settings,omitempty"`
+	Settings []*TopicSetting `protobuf:"bytes,11,rep,name=settings,proto3" json:"settings,omitempty"`
+	// Feature level 13.
+	MinimumRule   MinimumRule `protobuf:"varint,12,opt,name=minimum_rule,json=minimumRule,proto3,enum=rivven.metadata.v1.MinimumRule" json:"minimum_rule,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1672,6 +1744,13 @@ func (x *CreateTopic) GetSettings() []*TopicSetting {
 	return nil
 }
 
+func (x *CreateTopic) GetMinimumRule() MinimumRule {
+	if x != nil {
+		return x.MinimumRule
+	}
+	return MinimumRule_MINIMUM_RULE_UNKNOWN
+}
+
 // DeleteTopic hides a topic from queries and removes up to 2,000 of its partitions. The same command, with the topic's id, removes the rest.
 type DeleteTopic struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1738,8 +1817,12 @@ type UpdateTopicConfig struct {
 	SetSettings []*TopicSetting `protobuf:"bytes,6,rep,name=set_settings,json=setSettings,proto3" json:"set_settings,omitempty"`
 	// Keys that the topic lacks are ignored.
 	RemoveSettings []string `protobuf:"bytes,7,rep,name=remove_settings,json=removeSettings,proto3" json:"remove_settings,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// This field and the next need feature level 13. The minimum follows the factor from now on. It excludes min_isr.
+	MinimumFollows bool `protobuf:"varint,8,opt,name=minimum_follows,json=minimumFollows,proto3" json:"minimum_follows,omitempty"`
+	// A topic whose MinimumRule is unknown gets one, if this change allows that.
+	SetsMinimumRule bool `protobuf:"varint,9,opt,name=sets_minimum_rule,json=setsMinimumRule,proto3" json:"sets_minimum_rule,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *UpdateTopicConfig) Reset() {
@@ -1819,6 +1902,20 @@ func (x *UpdateTopicConfig) GetRemoveSettings() []string {
 		return x.RemoveSettings
 	}
 	return nil
+}
+
+func (x *UpdateTopicConfig) GetMinimumFollows() bool {
+	if x != nil {
+		return x.MinimumFollows
+	}
+	return false
+}
+
+func (x *UpdateTopicConfig) GetSetsMinimumRule() bool {
+	if x != nil {
+		return x.SetsMinimumRule
+	}
+	return false
 }
 
 // AddPartitions adds partitions to a complete topic, or those that CreateTopic left out.
@@ -4731,7 +4828,7 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\x05kinds\x18\r \x03(\tR\x05kinds\x12%\n" +
 	"\x0etopic_patterns\x18\x0e \x03(\tR\rtopicPatterns\x12!\n" +
 	"\factor_topics\x18\x0f \x03(\tR\vactorTopics\x12\x12\n" +
-	"\x04rack\x18\x10 \x01(\tR\x04rack\"\xdd\x04\n" +
+	"\x04rack\x18\x10 \x01(\tR\x04rack\"\xa1\x05\n" +
 	"\x05Topic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x1e\n" +
@@ -4753,10 +4850,11 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\franks_copies\x18\x0f \x01(\bR\vranksCopies\x12%\n" +
 	"\x0erestored_floor\x18\x10 \x01(\x04R\rrestoredFloor\x12<\n" +
 	"\bsettings\x18\x11 \x03(\v2 .rivven.metadata.v1.TopicSettingR\bsettings\x12%\n" +
-	"\x0econfirms_drops\x18\x12 \x01(\bR\rconfirmsDrops\"6\n" +
+	"\x0econfirms_drops\x18\x12 \x01(\bR\rconfirmsDrops\x12B\n" +
+	"\fminimum_rule\x18\x13 \x01(\x0e2\x1f.rivven.metadata.v1.MinimumRuleR\vminimumRule\"6\n" +
 	"\fTopicSetting\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value\"\xe4\x06\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"\x83\a\n" +
 	"\tPartition\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x16\n" +
@@ -4781,7 +4879,9 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\x06search\x18\x14 \x01(\v2\x1a.rivven.metadata.v1.SearchR\x06search\x120\n" +
 	"\x05found\x18\x15 \x01(\v2\x1a.rivven.metadata.v1.LogEndR\x05found\x12\x18\n" +
 	"\alagging\x18\x16 \x03(\x04R\alagging\x12 \n" +
-	"\vunreachable\x18\x17 \x03(\x04R\vunreachable\"\xa6\x02\n" +
+	"\vunreachable\x18\x17 \x03(\x04R\vunreachable\x12\x1d\n" +
+	"\n" +
+	"loss_epoch\x18\x18 \x01(\x04R\tlossEpoch\"\xa6\x02\n" +
 	"\x04Kind\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x120\n" +
@@ -4862,7 +4962,7 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"Assignment\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x1a\n" +
 	"\breplicas\x18\x02 \x03(\x04R\breplicas\x12\x16\n" +
-	"\x06leader\x18\x03 \x01(\x04R\x06leader\"\xa8\x03\n" +
+	"\x06leader\x18\x03 \x01(\x04R\x06leader\"\xec\x03\n" +
 	"\vCreateTopic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12-\n" +
@@ -4878,11 +4978,12 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"partitions\x12\x18\n" +
 	"\acluster\x18\n" +
 	" \x01(\tR\acluster\x12<\n" +
-	"\bsettings\x18\v \x03(\v2 .rivven.metadata.v1.TopicSettingR\bsettingsB\x0e\n" +
+	"\bsettings\x18\v \x03(\v2 .rivven.metadata.v1.TopicSettingR\bsettings\x12B\n" +
+	"\fminimum_rule\x18\f \x01(\x0e2\x1f.rivven.metadata.v1.MinimumRuleR\vminimumRuleB\x0e\n" +
 	"\f_epoch_floor\"1\n" +
 	"\vDeleteTopic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\fR\x02id\"\xdf\x02\n" +
+	"\x02id\x18\x02 \x01(\fR\x02id\"\xb4\x03\n" +
 	"\x11UpdateTopicConfig\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x1c\n" +
@@ -4890,7 +4991,9 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\x10unclean_election\x18\x04 \x01(\bH\x01R\x0funcleanElection\x88\x01\x01\x122\n" +
 	"\x12replication_factor\x18\x05 \x01(\rH\x02R\x11replicationFactor\x88\x01\x01\x12C\n" +
 	"\fset_settings\x18\x06 \x03(\v2 .rivven.metadata.v1.TopicSettingR\vsetSettings\x12'\n" +
-	"\x0fremove_settings\x18\a \x03(\tR\x0eremoveSettingsB\n" +
+	"\x0fremove_settings\x18\a \x03(\tR\x0eremoveSettings\x12'\n" +
+	"\x0fminimum_follows\x18\b \x01(\bR\x0eminimumFollows\x12*\n" +
+	"\x11sets_minimum_rule\x18\t \x01(\bR\x0fsetsMinimumRuleB\n" +
 	"\n" +
 	"\b_min_isrB\x13\n" +
 	"\x11_unclean_electionB\x15\n" +
@@ -5116,7 +5219,11 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\x16NODE_STATE_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10NODE_STATE_ALIVE\x10\x01\x12\x13\n" +
 	"\x0fNODE_STATE_DEAD\x10\x02\x12\x13\n" +
-	"\x0fNODE_STATE_LEFT\x10\x03*\x9f\x01\n" +
+	"\x0fNODE_STATE_LEFT\x10\x03*Z\n" +
+	"\vMinimumRule\x12\x18\n" +
+	"\x14MINIMUM_RULE_UNKNOWN\x10\x00\x12\x18\n" +
+	"\x14MINIMUM_RULE_FOLLOWS\x10\x01\x12\x17\n" +
+	"\x13MINIMUM_RULE_CHOSEN\x10\x02*\x9f\x01\n" +
 	"\bKindType\x12\x19\n" +
 	"\x15KIND_TYPE_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11KIND_TYPE_DURABLE\x10\x01\x12\x15\n" +
@@ -5137,146 +5244,149 @@ func file_ringactor_metadata_metadata_proto_rawDescGZIP() []byte {
 	return file_ringactor_metadata_metadata_proto_rawDescData
 }
 
-var file_ringactor_metadata_metadata_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_ringactor_metadata_metadata_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
 var file_ringactor_metadata_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 64)
 var file_ringactor_metadata_metadata_proto_goTypes = []any{
 	(NodeState)(0),                // 0: rivven.metadata.v1.NodeState
-	(KindType)(0),                 // 1: rivven.metadata.v1.KindType
-	(*Node)(nil),                  // 2: rivven.metadata.v1.Node
-	(*Topic)(nil),                 // 3: rivven.metadata.v1.Topic
-	(*TopicSetting)(nil),          // 4: rivven.metadata.v1.TopicSetting
-	(*Partition)(nil),             // 5: rivven.metadata.v1.Partition
-	(*Kind)(nil),                  // 6: rivven.metadata.v1.Kind
-	(*KindPartition)(nil),         // 7: rivven.metadata.v1.KindPartition
-	(*KindReplica)(nil),           // 8: rivven.metadata.v1.KindReplica
-	(*ConfigEntry)(nil),           // 9: rivven.metadata.v1.ConfigEntry
-	(*RegisterNode)(nil),          // 10: rivven.metadata.v1.RegisterNode
-	(*UpdateNode)(nil),            // 11: rivven.metadata.v1.UpdateNode
-	(*KindNames)(nil),             // 12: rivven.metadata.v1.KindNames
-	(*DeregisterNode)(nil),        // 13: rivven.metadata.v1.DeregisterNode
-	(*Assignment)(nil),            // 14: rivven.metadata.v1.Assignment
-	(*CreateTopic)(nil),           // 15: rivven.metadata.v1.CreateTopic
-	(*DeleteTopic)(nil),           // 16: rivven.metadata.v1.DeleteTopic
-	(*UpdateTopicConfig)(nil),     // 17: rivven.metadata.v1.UpdateTopicConfig
-	(*AddPartitions)(nil),         // 18: rivven.metadata.v1.AddPartitions
-	(*NodeGeneration)(nil),        // 19: rivven.metadata.v1.NodeGeneration
-	(*UpdatePartitionLeader)(nil), // 20: rivven.metadata.v1.UpdatePartitionLeader
-	(*UpdatePartitionISR)(nil),    // 21: rivven.metadata.v1.UpdatePartitionISR
-	(*ReassignPartition)(nil),     // 22: rivven.metadata.v1.ReassignPartition
-	(*CreateKind)(nil),            // 23: rivven.metadata.v1.CreateKind
-	(*KindReplicas)(nil),          // 24: rivven.metadata.v1.KindReplicas
-	(*DeleteKind)(nil),            // 25: rivven.metadata.v1.DeleteKind
-	(*MoveKindPartition)(nil),     // 26: rivven.metadata.v1.MoveKindPartition
-	(*SettleKindPartition)(nil),   // 27: rivven.metadata.v1.SettleKindPartition
-	(*UpdateKind)(nil),            // 28: rivven.metadata.v1.UpdateKind
-	(*RepairKindPartition)(nil),   // 29: rivven.metadata.v1.RepairKindPartition
-	(*SetKindSplits)(nil),         // 30: rivven.metadata.v1.SetKindSplits
-	(*BeginSplit)(nil),            // 31: rivven.metadata.v1.BeginSplit
-	(*FinishSplit)(nil),           // 32: rivven.metadata.v1.FinishSplit
-	(*StopSplits)(nil),            // 33: rivven.metadata.v1.StopSplits
-	(*CancelSplit)(nil),           // 34: rivven.metadata.v1.CancelSplit
-	(*PreferLeader)(nil),          // 35: rivven.metadata.v1.PreferLeader
-	(*SetKindHome)(nil),           // 36: rivven.metadata.v1.SetKindHome
-	(*SetConfig)(nil),             // 37: rivven.metadata.v1.SetConfig
-	(*Batch)(nil),                 // 38: rivven.metadata.v1.Batch
-	(*Noop)(nil),                  // 39: rivven.metadata.v1.Noop
-	(*NodeChanged)(nil),           // 40: rivven.metadata.v1.NodeChanged
-	(*TopicChanged)(nil),          // 41: rivven.metadata.v1.TopicChanged
-	(*PartitionChanged)(nil),      // 42: rivven.metadata.v1.PartitionChanged
-	(*KindChanged)(nil),           // 43: rivven.metadata.v1.KindChanged
-	(*KindPartitionChanged)(nil),  // 44: rivven.metadata.v1.KindPartitionChanged
-	(*ConfigChanged)(nil),         // 45: rivven.metadata.v1.ConfigChanged
-	(*BatchApplied)(nil),          // 46: rivven.metadata.v1.BatchApplied
-	(*TopicView)(nil),             // 47: rivven.metadata.v1.TopicView
-	(*GetTopic)(nil),              // 48: rivven.metadata.v1.GetTopic
-	(*ListTopics)(nil),            // 49: rivven.metadata.v1.ListTopics
-	(*TopicList)(nil),             // 50: rivven.metadata.v1.TopicList
-	(*KindView)(nil),              // 51: rivven.metadata.v1.KindView
-	(*GetKind)(nil),               // 52: rivven.metadata.v1.GetKind
-	(*ListKinds)(nil),             // 53: rivven.metadata.v1.ListKinds
-	(*KindList)(nil),              // 54: rivven.metadata.v1.KindList
-	(*ListNodes)(nil),             // 55: rivven.metadata.v1.ListNodes
-	(*NodeList)(nil),              // 56: rivven.metadata.v1.NodeList
-	(*GetConfig)(nil),             // 57: rivven.metadata.v1.GetConfig
-	(*ListConfig)(nil),            // 58: rivven.metadata.v1.ListConfig
-	(*ConfigList)(nil),            // 59: rivven.metadata.v1.ConfigList
-	(*GetDigest)(nil),             // 60: rivven.metadata.v1.GetDigest
-	(*StateDigest)(nil),           // 61: rivven.metadata.v1.StateDigest
-	(*GetExport)(nil),             // 62: rivven.metadata.v1.GetExport
-	(*Export)(nil),                // 63: rivven.metadata.v1.Export
-	(*UseTransactions)(nil),       // 64: rivven.metadata.v1.UseTransactions
-	(*SnapshotEnd)(nil),           // 65: rivven.metadata.v1.SnapshotEnd
-	(*PartitionMove)(nil),         // 66: rivven.metadata.v1.PartitionMove
-	(*Handover)(nil),              // 67: rivven.metadata.v1.Handover
-	(*Copy)(nil),                  // 68: rivven.metadata.v1.Copy
-	(*CopyID)(nil),                // 69: rivven.metadata.v1.CopyID
-	(*Recovery)(nil),              // 70: rivven.metadata.v1.Recovery
-	(*Search)(nil),                // 71: rivven.metadata.v1.Search
-	(*LogEnd)(nil),                // 72: rivven.metadata.v1.LogEnd
-	(*anypb.Any)(nil),             // 73: google.protobuf.Any
-	(*Coordination)(nil),          // 74: rivven.metadata.v1.Coordination
-	(*Lease)(nil),                 // 75: rivven.metadata.v1.Lease
-	(*Claim)(nil),                 // 76: rivven.metadata.v1.Claim
-	(*DeletedTopic)(nil),          // 77: rivven.metadata.v1.DeletedTopic
+	(MinimumRule)(0),              // 1: rivven.metadata.v1.MinimumRule
+	(KindType)(0),                 // 2: rivven.metadata.v1.KindType
+	(*Node)(nil),                  // 3: rivven.metadata.v1.Node
+	(*Topic)(nil),                 // 4: rivven.metadata.v1.Topic
+	(*TopicSetting)(nil),          // 5: rivven.metadata.v1.TopicSetting
+	(*Partition)(nil),             // 6: rivven.metadata.v1.Partition
+	(*Kind)(nil),                  // 7: rivven.metadata.v1.Kind
+	(*KindPartition)(nil),         // 8: rivven.metadata.v1.KindPartition
+	(*KindReplica)(nil),           // 9: rivven.metadata.v1.KindReplica
+	(*ConfigEntry)(nil),           // 10: rivven.metadata.v1.ConfigEntry
+	(*RegisterNode)(nil),          // 11: rivven.metadata.v1.RegisterNode
+	(*UpdateNode)(nil),            // 12: rivven.metadata.v1.UpdateNode
+	(*KindNames)(nil),             // 13: rivven.metadata.v1.KindNames
+	(*DeregisterNode)(nil),        // 14: rivven.metadata.v1.DeregisterNode
+	(*Assignment)(nil),            // 15: rivven.metadata.v1.Assignment
+	(*CreateTopic)(nil),           // 16: rivven.metadata.v1.CreateTopic
+	(*DeleteTopic)(nil),           // 17: rivven.metadata.v1.DeleteTopic
+	(*UpdateTopicConfig)(nil),     // 18: rivven.metadata.v1.UpdateTopicConfig
+	(*AddPartitions)(nil),         // 19: rivven.metadata.v1.AddPartitions
+	(*NodeGeneration)(nil),        // 20: rivven.metadata.v1.NodeGeneration
+	(*UpdatePartitionLeader)(nil), // 21: rivven.metadata.v1.UpdatePartitionLeader
+	(*UpdatePartitionISR)(nil),    // 22: rivven.metadata.v1.UpdatePartitionISR
+	(*ReassignPartition)(nil),     // 23: rivven.metadata.v1.ReassignPartition
+	(*CreateKind)(nil),            // 24: rivven.metadata.v1.CreateKind
+	(*KindReplicas)(nil),          // 25: rivven.metadata.v1.KindReplicas
+	(*DeleteKind)(nil),            // 26: rivven.metadata.v1.DeleteKind
+	(*MoveKindPartition)(nil),     // 27: rivven.metadata.v1.MoveKindPartition
+	(*SettleKindPartition)(nil),   // 28: rivven.metadata.v1.SettleKindPartition
+	(*UpdateKind)(nil),            // 29: rivven.metadata.v1.UpdateKind
+	(*RepairKindPartition)(nil),   // 30: rivven.metadata.v1.RepairKindPartition
+	(*SetKindSplits)(nil),         // 31: rivven.metadata.v1.SetKindSplits
+	(*BeginSplit)(nil),            // 32: rivven.metadata.v1.BeginSplit
+	(*FinishSplit)(nil),           // 33: rivven.metadata.v1.FinishSplit
+	(*StopSplits)(nil),            // 34: rivven.metadata.v1.StopSplits
+	(*CancelSplit)(nil),           // 35: rivven.metadata.v1.CancelSplit
+	(*PreferLeader)(nil),          // 36: rivven.metadata.v1.PreferLeader
+	(*SetKindHome)(nil),           // 37: rivven.metadata.v1.SetKindHome
+	(*SetConfig)(nil),             // 38: rivven.metadata.v1.SetConfig
+	(*Batch)(nil),                 // 39: rivven.metadata.v1.Batch
+	(*Noop)(nil),                  // 40: rivven.metadata.v1.Noop
+	(*NodeChanged)(nil),           // 41: rivven.metadata.v1.NodeChanged
+	(*TopicChanged)(nil),          // 42: rivven.metadata.v1.TopicChanged
+	(*PartitionChanged)(nil),      // 43: rivven.metadata.v1.PartitionChanged
+	(*KindChanged)(nil),           // 44: rivven.metadata.v1.KindChanged
+	(*KindPartitionChanged)(nil),  // 45: rivven.metadata.v1.KindPartitionChanged
+	(*ConfigChanged)(nil),         // 46: rivven.metadata.v1.ConfigChanged
+	(*BatchApplied)(nil),          // 47: rivven.metadata.v1.BatchApplied
+	(*TopicView)(nil),             // 48: rivven.metadata.v1.TopicView
+	(*GetTopic)(nil),              // 49: rivven.metadata.v1.GetTopic
+	(*ListTopics)(nil),            // 50: rivven.metadata.v1.ListTopics
+	(*TopicList)(nil),             // 51: rivven.metadata.v1.TopicList
+	(*KindView)(nil),              // 52: rivven.metadata.v1.KindView
+	(*GetKind)(nil),               // 53: rivven.metadata.v1.GetKind
+	(*ListKinds)(nil),             // 54: rivven.metadata.v1.ListKinds
+	(*KindList)(nil),              // 55: rivven.metadata.v1.KindList
+	(*ListNodes)(nil),             // 56: rivven.metadata.v1.ListNodes
+	(*NodeList)(nil),              // 57: rivven.metadata.v1.NodeList
+	(*GetConfig)(nil),             // 58: rivven.metadata.v1.GetConfig
+	(*ListConfig)(nil),            // 59: rivven.metadata.v1.ListConfig
+	(*ConfigList)(nil),            // 60: rivven.metadata.v1.ConfigList
+	(*GetDigest)(nil),             // 61: rivven.metadata.v1.GetDigest
+	(*StateDigest)(nil),           // 62: rivven.metadata.v1.StateDigest
+	(*GetExport)(nil),             // 63: rivven.metadata.v1.GetExport
+	(*Export)(nil),                // 64: rivven.metadata.v1.Export
+	(*UseTransactions)(nil),       // 65: rivven.metadata.v1.UseTransactions
+	(*SnapshotEnd)(nil),           // 66: rivven.metadata.v1.SnapshotEnd
+	(*PartitionMove)(nil),         // 67: rivven.metadata.v1.PartitionMove
+	(*Handover)(nil),              // 68: rivven.metadata.v1.Handover
+	(*Copy)(nil),                  // 69: rivven.metadata.v1.Copy
+	(*CopyID)(nil),                // 70: rivven.metadata.v1.CopyID
+	(*Recovery)(nil),              // 71: rivven.metadata.v1.Recovery
+	(*Search)(nil),                // 72: rivven.metadata.v1.Search
+	(*LogEnd)(nil),                // 73: rivven.metadata.v1.LogEnd
+	(*anypb.Any)(nil),             // 74: google.protobuf.Any
+	(*Coordination)(nil),          // 75: rivven.metadata.v1.Coordination
+	(*Lease)(nil),                 // 76: rivven.metadata.v1.Lease
+	(*Claim)(nil),                 // 77: rivven.metadata.v1.Claim
+	(*DeletedTopic)(nil),          // 78: rivven.metadata.v1.DeletedTopic
 }
 var file_ringactor_metadata_metadata_proto_depIdxs = []int32{
 	0,  // 0: rivven.metadata.v1.Node.state:type_name -> rivven.metadata.v1.NodeState
-	4,  // 1: rivven.metadata.v1.Topic.settings:type_name -> rivven.metadata.v1.TopicSetting
-	66, // 2: rivven.metadata.v1.Partition.move:type_name -> rivven.metadata.v1.PartitionMove
-	67, // 3: rivven.metadata.v1.Partition.handover:type_name -> rivven.metadata.v1.Handover
-	68, // 4: rivven.metadata.v1.Partition.copies:type_name -> rivven.metadata.v1.Copy
-	69, // 5: rivven.metadata.v1.Partition.source:type_name -> rivven.metadata.v1.CopyID
-	70, // 6: rivven.metadata.v1.Partition.recovery:type_name -> rivven.metadata.v1.Recovery
-	71, // 7: rivven.metadata.v1.Partition.search:type_name -> rivven.metadata.v1.Search
-	72, // 8: rivven.metadata.v1.Partition.found:type_name -> rivven.metadata.v1.LogEnd
-	1,  // 9: rivven.metadata.v1.Kind.type:type_name -> rivven.metadata.v1.KindType
-	8,  // 10: rivven.metadata.v1.KindPartition.replicas:type_name -> rivven.metadata.v1.KindReplica
-	2,  // 11: rivven.metadata.v1.RegisterNode.node:type_name -> rivven.metadata.v1.Node
-	0,  // 12: rivven.metadata.v1.UpdateNode.state:type_name -> rivven.metadata.v1.NodeState
-	12, // 13: rivven.metadata.v1.UpdateNode.kinds:type_name -> rivven.metadata.v1.KindNames
-	14, // 14: rivven.metadata.v1.CreateTopic.assignments:type_name -> rivven.metadata.v1.Assignment
-	4,  // 15: rivven.metadata.v1.CreateTopic.settings:type_name -> rivven.metadata.v1.TopicSetting
-	4,  // 16: rivven.metadata.v1.UpdateTopicConfig.set_settings:type_name -> rivven.metadata.v1.TopicSetting
-	14, // 17: rivven.metadata.v1.AddPartitions.assignments:type_name -> rivven.metadata.v1.Assignment
-	19, // 18: rivven.metadata.v1.UpdatePartitionLeader.leader:type_name -> rivven.metadata.v1.NodeGeneration
-	19, // 19: rivven.metadata.v1.UpdatePartitionISR.gained:type_name -> rivven.metadata.v1.NodeGeneration
-	19, // 20: rivven.metadata.v1.ReassignPartition.leader:type_name -> rivven.metadata.v1.NodeGeneration
-	1,  // 21: rivven.metadata.v1.CreateKind.type:type_name -> rivven.metadata.v1.KindType
-	24, // 22: rivven.metadata.v1.CreateKind.partitions:type_name -> rivven.metadata.v1.KindReplicas
-	8,  // 23: rivven.metadata.v1.KindReplicas.replicas:type_name -> rivven.metadata.v1.KindReplica
-	8,  // 24: rivven.metadata.v1.MoveKindPartition.replicas:type_name -> rivven.metadata.v1.KindReplica
-	8,  // 25: rivven.metadata.v1.RepairKindPartition.replica:type_name -> rivven.metadata.v1.KindReplica
-	73, // 26: rivven.metadata.v1.Batch.commands:type_name -> google.protobuf.Any
-	2,  // 27: rivven.metadata.v1.NodeChanged.node:type_name -> rivven.metadata.v1.Node
-	47, // 28: rivven.metadata.v1.TopicChanged.topic:type_name -> rivven.metadata.v1.TopicView
-	5,  // 29: rivven.metadata.v1.PartitionChanged.partition:type_name -> rivven.metadata.v1.Partition
-	51, // 30: rivven.metadata.v1.KindChanged.kind:type_name -> rivven.metadata.v1.KindView
-	7,  // 31: rivven.metadata.v1.KindPartitionChanged.partition:type_name -> rivven.metadata.v1.KindPartition
-	73, // 32: rivven.metadata.v1.BatchApplied.results:type_name -> google.protobuf.Any
-	3,  // 33: rivven.metadata.v1.TopicView.topic:type_name -> rivven.metadata.v1.Topic
-	5,  // 34: rivven.metadata.v1.TopicView.partitions:type_name -> rivven.metadata.v1.Partition
-	47, // 35: rivven.metadata.v1.TopicList.topics:type_name -> rivven.metadata.v1.TopicView
-	6,  // 36: rivven.metadata.v1.KindView.kind:type_name -> rivven.metadata.v1.Kind
-	7,  // 37: rivven.metadata.v1.KindView.partitions:type_name -> rivven.metadata.v1.KindPartition
-	51, // 38: rivven.metadata.v1.KindList.kinds:type_name -> rivven.metadata.v1.KindView
-	2,  // 39: rivven.metadata.v1.NodeList.nodes:type_name -> rivven.metadata.v1.Node
-	9,  // 40: rivven.metadata.v1.ConfigList.entries:type_name -> rivven.metadata.v1.ConfigEntry
-	2,  // 41: rivven.metadata.v1.Export.nodes:type_name -> rivven.metadata.v1.Node
-	3,  // 42: rivven.metadata.v1.Export.topics:type_name -> rivven.metadata.v1.Topic
-	5,  // 43: rivven.metadata.v1.Export.partitions:type_name -> rivven.metadata.v1.Partition
-	9,  // 44: rivven.metadata.v1.Export.config:type_name -> rivven.metadata.v1.ConfigEntry
-	6,  // 45: rivven.metadata.v1.Export.kinds:type_name -> rivven.metadata.v1.Kind
-	7,  // 46: rivven.metadata.v1.Export.kind_partitions:type_name -> rivven.metadata.v1.KindPartition
-	74, // 47: rivven.metadata.v1.Export.coordination:type_name -> rivven.metadata.v1.Coordination
-	75, // 48: rivven.metadata.v1.Export.leases:type_name -> rivven.metadata.v1.Lease
-	76, // 49: rivven.metadata.v1.Export.claims:type_name -> rivven.metadata.v1.Claim
-	77, // 50: rivven.metadata.v1.Export.deleted_topics:type_name -> rivven.metadata.v1.DeletedTopic
-	64, // 51: rivven.metadata.v1.Export.transactions:type_name -> rivven.metadata.v1.UseTransactions
-	52, // [52:52] is the sub-list for method output_type
-	52, // [52:52] is the sub-list for method input_type
-	52, // [52:52] is the sub-list for extension type_name
-	52, // [52:52] is the sub-list for extension extendee
-	0,  // [0:52] is the sub-list for field type_name
+	5,  // 1: rivven.metadata.v1.Topic.settings:type_name -> rivven.metadata.v1.TopicSetting
+	1,  // 2: rivven.metadata.v1.Topic.minimum_rule:type_name -> rivven.metadata.v1.MinimumRule
+	67, // 3: rivven.metadata.v1.Partition.move:type_name -> rivven.metadata.v1.PartitionMove
+	68, // 4: rivven.metadata.v1.Partition.handover:type_name -> rivven.metadata.v1.Handover
+	69, // 5: rivven.metadata.v1.Partition.copies:type_name -> rivven.metadata.v1.Copy
+	70, // 6: rivven.metadata.v1.Partition.source:type_name -> rivven.metadata.v1.CopyID
+	71, // 7: rivven.metadata.v1.Partition.recovery:type_name -> rivven.metadata.v1.Recovery
+	72, // 8: rivven.metadata.v1.Partition.search:type_name -> rivven.metadata.v1.Search
+	73, // 9: rivven.metadata.v1.Partition.found:type_name -> rivven.metadata.v1.LogEnd
+	2,  // 10: rivven.metadata.v1.Kind.type:type_name -> rivven.metadata.v1.KindType
+	9,  // 11: rivven.metadata.v1.KindPartition.replicas:type_name -> rivven.metadata.v1.KindReplica
+	3,  // 12: rivven.metadata.v1.RegisterNode.node:type_name -> rivven.metadata.v1.Node
+	0,  // 13: rivven.metadata.v1.UpdateNode.state:type_name -> rivven.metadata.v1.NodeState
+	13, // 14: rivven.metadata.v1.UpdateNode.kinds:type_name -> rivven.metadata.v1.KindNames
+	15, // 15: rivven.metadata.v1.CreateTopic.assignments:type_name -> rivven.metadata.v1.Assignment
+	5,  // 16: rivven.metadata.v1.CreateTopic.settings:type_name -> rivven.metadata.v1.TopicSetting
+	1,  // 17: rivven.metadata.v1.CreateTopic.minimum_rule:type_name -> rivven.metadata.v1.MinimumRule
+	5,  // 18: rivven.metadata.v1.UpdateTopicConfig.set_settings:type_name -> rivven.metadata.v1.TopicSetting
+	15, // 19: rivven.metadata.v1.AddPartitions.assignments:type_name -> rivven.metadata.v1.Assignment
+	20, // 20: rivven.metadata.v1.UpdatePartitionLeader.leader:type_name -> rivven.metadata.v1.NodeGeneration
+	20, // 21: rivven.metadata.v1.UpdatePartitionISR.gained:type_name -> rivven.metadata.v1.NodeGeneration
+	20, // 22: rivven.metadata.v1.ReassignPartition.leader:type_name -> rivven.metadata.v1.NodeGeneration
+	2,  // 23: rivven.metadata.v1.CreateKind.type:type_name -> rivven.metadata.v1.KindType
+	25, // 24: rivven.metadata.v1.CreateKind.partitions:type_name -> rivven.metadata.v1.KindReplicas
+	9,  // 25: rivven.metadata.v1.KindReplicas.replicas:type_name -> rivven.metadata.v1.KindReplica
+	9,  // 26: rivven.metadata.v1.MoveKindPartition.replicas:type_name -> rivven.metadata.v1.KindReplica
+	9,  // 27: rivven.metadata.v1.RepairKindPartition.replica:type_name -> rivven.metadata.v1.KindReplica
+	74, // 28: rivven.metadata.v1.Batch.commands:type_name -> google.protobuf.Any
+	3,  // 29: rivven.metadata.v1.NodeChanged.node:type_name -> rivven.metadata.v1.Node
+	48, // 30: rivven.metadata.v1.TopicChanged.topic:type_name -> rivven.metadata.v1.TopicView
+	6,  // 31: rivven.metadata.v1.PartitionChanged.partition:type_name -> rivven.metadata.v1.Partition
+	52, // 32: rivven.metadata.v1.KindChanged.kind:type_name -> rivven.metadata.v1.KindView
+	8,  // 33: rivven.metadata.v1.KindPartitionChanged.partition:type_name -> rivven.metadata.v1.KindPartition
+	74, // 34: rivven.metadata.v1.BatchApplied.results:type_name -> google.protobuf.Any
+	4,  // 35: rivven.metadata.v1.TopicView.topic:type_name -> rivven.metadata.v1.Topic
+	6,  // 36: rivven.metadata.v1.TopicView.partitions:type_name -> rivven.metadata.v1.Partition
+	48, // 37: rivven.metadata.v1.TopicList.topics:type_name -> rivven.metadata.v1.TopicView
+	7,  // 38: rivven.metadata.v1.KindView.kind:type_name -> rivven.metadata.v1.Kind
+	8,  // 39: rivven.metadata.v1.KindView.partitions:type_name -> rivven.metadata.v1.KindPartition
+	52, // 40: rivven.metadata.v1.KindList.kinds:type_name -> rivven.metadata.v1.KindView
+	3,  // 41: rivven.metadata.v1.NodeList.nodes:type_name -> rivven.metadata.v1.Node
+	10, // 42: rivven.metadata.v1.ConfigList.entries:type_name -> rivven.metadata.v1.ConfigEntry
+	3,  // 43: rivven.metadata.v1.Export.nodes:type_name -> rivven.metadata.v1.Node
+	4,  // 44: rivven.metadata.v1.Export.topics:type_name -> rivven.metadata.v1.Topic
+	6,  // 45: rivven.metadata.v1.Export.partitions:type_name -> rivven.metadata.v1.Partition
+	10, // 46: rivven.metadata.v1.Export.config:type_name -> rivven.metadata.v1.ConfigEntry
+	7,  // 47: rivven.metadata.v1.Export.kinds:type_name -> rivven.metadata.v1.Kind
+	8,  // 48: rivven.metadata.v1.Export.kind_partitions:type_name -> rivven.metadata.v1.KindPartition
+	75, // 49: rivven.metadata.v1.Export.coordination:type_name -> rivven.metadata.v1.Coordination
+	76, // 50: rivven.metadata.v1.Export.leases:type_name -> rivven.metadata.v1.Lease
+	77, // 51: rivven.metadata.v1.Export.claims:type_name -> rivven.metadata.v1.Claim
+	78, // 52: rivven.metadata.v1.Export.deleted_topics:type_name -> rivven.metadata.v1.DeletedTopic
+	65, // 53: rivven.metadata.v1.Export.transactions:type_name -> rivven.metadata.v1.UseTransactions
+	54, // [54:54] is the sub-list for method output_type
+	54, // [54:54] is the sub-list for method input_type
+	54, // [54:54] is the sub-list for extension type_name
+	54, // [54:54] is the sub-list for extension extendee
+	0,  // [0:54] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_metadata_metadata_proto_init() }
@@ -5296,7 +5406,7 @@ func file_ringactor_metadata_metadata_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_metadata_metadata_proto_rawDesc), len(file_ringactor_metadata_metadata_proto_rawDesc)),
-			NumEnums:      2,
+			NumEnums:      3,
 			NumMessages:   64,
 			NumExtensions: 0,
 			NumServices:   0,

@@ -192,6 +192,13 @@ func (m *Topic) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.MinimumRule != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.MinimumRule))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0x98
+	}
 	if m.ConfirmsDrops {
 		i--
 		if m.ConfirmsDrops {
@@ -412,6 +419,13 @@ func (m *Partition) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.LossEpoch != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.LossEpoch))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xc0
 	}
 	if len(m.Unreachable) > 0 {
 		var pksize2 int
@@ -1354,6 +1368,11 @@ func (m *CreateTopic) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.MinimumRule != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.MinimumRule))
+		i--
+		dAtA[i] = 0x60
+	}
 	if len(m.Settings) > 0 {
 		for iNdEx := len(m.Settings) - 1; iNdEx >= 0; iNdEx-- {
 			size, err := m.Settings[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
@@ -1515,6 +1534,26 @@ func (m *UpdateTopicConfig) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.SetsMinimumRule {
+		i--
+		if m.SetsMinimumRule {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x48
+	}
+	if m.MinimumFollows {
+		i--
+		if m.MinimumFollows {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x40
 	}
 	if len(m.RemoveSettings) > 0 {
 		for iNdEx := len(m.RemoveSettings) - 1; iNdEx >= 0; iNdEx-- {
@@ -4359,6 +4398,9 @@ func (m *Topic) SizeVT() (n int) {
 	if m.ConfirmsDrops {
 		n += 3
 	}
+	if m.MinimumRule != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.MinimumRule))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -4493,6 +4535,9 @@ func (m *Partition) SizeVT() (n int) {
 			l += protohelpers.SizeOfVarint(uint64(e))
 		}
 		n += 2 + protohelpers.SizeOfVarint(uint64(l)) + l
+	}
+	if m.LossEpoch != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.LossEpoch))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -4806,6 +4851,9 @@ func (m *CreateTopic) SizeVT() (n int) {
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
 	}
+	if m.MinimumRule != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.MinimumRule))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -4862,6 +4910,12 @@ func (m *UpdateTopicConfig) SizeVT() (n int) {
 			l = len(s)
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
+	}
+	if m.MinimumFollows {
+		n += 2
+	}
+	if m.SetsMinimumRule {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -6793,6 +6847,25 @@ func (m *Topic) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.ConfirmsDrops = bool(v != 0)
+		case 19:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field MinimumRule", wireType)
+			}
+			m.MinimumRule = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.MinimumRule |= MinimumRule(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -7926,6 +7999,25 @@ func (m *Partition) UnmarshalVT(dAtA []byte) error {
 				}
 			} else {
 				return fmt.Errorf("proto: wrong wireType = %d for field Unreachable", wireType)
+			}
+		case 24:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field LossEpoch", wireType)
+			}
+			m.LossEpoch = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.LossEpoch |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
 			}
 		default:
 			iNdEx = preIndex
@@ -9927,6 +10019,25 @@ func (m *CreateTopic) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 12:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field MinimumRule", wireType)
+			}
+			m.MinimumRule = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.MinimumRule |= MinimumRule(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -10288,6 +10399,46 @@ func (m *UpdateTopicConfig) UnmarshalVT(dAtA []byte) error {
 			}
 			m.RemoveSettings = append(m.RemoveSettings, string(dAtA[iNdEx:postIndex]))
 			iNdEx = postIndex
+		case 8:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field MinimumFollows", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.MinimumFollows = bool(v != 0)
+		case 9:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field SetsMinimumRule", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.SetsMinimumRule = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -87,7 +87,7 @@ func (s *transition) updatePartitionLeader(c *UpdatePartitionLeader) (proto.Mess
 	p.Handover = nil
 	p.LeaderEpoch++
 	p.PartitionEpoch++
-	s.putPartition(p)
+	s.changePartition(t, old, p)
 	return &PartitionChanged{Partition: p}, nil
 }
 
@@ -117,7 +117,7 @@ func (s *transition) updatePartitionISR(c *UpdatePartitionISR) (proto.Message, e
 	p := proto.CloneOf(old)
 	p.Isr = slices.Clone(c.Isr)
 	p.PartitionEpoch++
-	s.putPartition(p)
+	s.changePartition(t, old, p)
 	return &PartitionChanged{Partition: p}, nil
 }
 
@@ -149,6 +149,6 @@ func (s *transition) reassignPartition(c *ReassignPartition) (proto.Message, err
 	if err := checkMinISR(old, t, p.Isr); err != nil {
 		return nil, err
 	}
-	s.putPartition(p)
+	s.changePartition(t, old, p)
 	return &PartitionChanged{Partition: p}, nil
 }

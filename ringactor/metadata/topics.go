@@ -27,6 +27,7 @@ func (s *transition) createTopic(c *CreateTopic) (proto.Message, error) {
 	t := &Topic{
 		Name: c.Name, Id: bytes.Clone(c.Id), Partitions: cmp.Or(c.Partitions, given), ReplicationFactor: c.ReplicationFactor,
 		MinIsr: c.MinIsr, UncleanElection: c.UncleanElection, Kind: c.Kind, Revision: s.index, Settings: changedSettings(nil, c.Settings, nil),
+		MinimumRule: c.MinimumRule,
 	}
 	if t.Tracked = s.WouldTrack(c.Name); t.Tracked {
 		t.Cluster = c.Cluster
@@ -62,6 +63,8 @@ func checkTopic(t *Topic) error {
 		return refuse(ReasonInvalid, "topic %q has replication factor %d, want 1 to %d", t.Name, t.ReplicationFactor, MaxReplicationFactor)
 	case t.MinIsr == 0 || t.MinIsr > t.ReplicationFactor:
 		return refuse(ReasonInvalid, "topic %q has min ISR %d, want 1 to its replication factor %d", t.Name, t.MinIsr, t.ReplicationFactor)
+	case MinimumRule_name[int32(t.MinimumRule)] == "":
+		return refuse(ReasonInvalid, "topic %q has the unknown rule %d for its minimum", t.Name, t.MinimumRule)
 	case !slices.IsSortedFunc(t.Settings, bySettingKey):
 		return refuse(ReasonInvalid, "the settings of topic %q are out of order", t.Name)
 	}
@@ -175,6 +178,8 @@ func (s *transition) updateTopicConfig(c *UpdateTopicConfig) (proto.Message, err
 	t.FactorChanged = t.FactorChanged || c.ReplicationFactor != nil
 	setIfGiven(&t.ReplicationFactor, c.ReplicationFactor)
 	setIfGiven(&t.MinIsr, c.MinIsr)
+	t.MinimumRule = minimumRuleAfter(old, c)
+	t.MinIsr = s.dueMinimum(t, 0)
 	setIfGiven(&t.UncleanElection, c.UncleanElection)
 	t.Settings = changedSettings(t.Settings, c.SetSettings, c.RemoveSettings)
 	if err := checkTopic(t); err != nil {

@@ -112,7 +112,8 @@ func (s *transition) edit(c partitionCommand, change func(edit) error) (proto.Me
 		return nil, err
 	}
 	edit{s, t, p}.forgetVoidRollCall()
-	s.putPartition(p)
+	s.changePartition(t, old, p)
+	s.epochFloor = max(s.epochFloor, p.LossEpoch)
 	return &PartitionChanged{Partition: p}, nil
 }
 

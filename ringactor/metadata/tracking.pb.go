@@ -1263,8 +1263,10 @@ type PartitionStep struct {
 	NodeId         uint64                 `protobuf:"varint,6,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	Nodes          []uint64               `protobuf:"varint,7,rep,packed,name=nodes,proto3" json:"nodes,omitempty"`
 	Reason         string                 `protobuf:"bytes,8,opt,name=reason,proto3" json:"reason,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Feature level 13. For ACCEPT_LOSS: it sets Partition.loss_epoch.
+	MarksLoss     bool `protobuf:"varint,9,opt,name=marks_loss,json=marksLoss,proto3" json:"marks_loss,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PartitionStep) Reset() {
@@ -1351,6 +1353,13 @@ func (x *PartitionStep) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *PartitionStep) GetMarksLoss() bool {
+	if x != nil {
+		return x.MarksLoss
+	}
+	return false
 }
 
 // RecoverTopics begins the recovery of those of the topics that belong to another cluster, and
@@ -1673,7 +1682,9 @@ type ElectLeader struct {
 	Partition uint32                 `protobuf:"varint,3,opt,name=partition,proto3" json:"partition,omitempty"`
 	NodeId    uint64                 `protobuf:"varint,4,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	// An offline partition may go on with a node that isn't in sync. Node 0 then stands for the best that is left.
-	AcceptLoss    bool `protobuf:"varint,5,opt,name=accept_loss,json=acceptLoss,proto3" json:"accept_loss,omitempty"`
+	AcceptLoss bool `protobuf:"varint,5,opt,name=accept_loss,json=acceptLoss,proto3" json:"accept_loss,omitempty"`
+	// Feature level 13. A loss sets Partition.loss_epoch.
+	MarksLoss     bool `protobuf:"varint,6,opt,name=marks_loss,json=marksLoss,proto3" json:"marks_loss,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1739,6 +1750,13 @@ func (x *ElectLeader) GetNodeId() uint64 {
 func (x *ElectLeader) GetAcceptLoss() bool {
 	if x != nil {
 		return x.AcceptLoss
+	}
+	return false
+}
+
+func (x *ElectLeader) GetMarksLoss() bool {
+	if x != nil {
+		return x.MarksLoss
 	}
 	return false
 }
@@ -1931,7 +1949,7 @@ const file_ringactor_metadata_tracking_proto_rawDesc = "" +
 	"\tCONDITION\x10\v\"a\n" +
 	"\x0fSteerPartitions\x127\n" +
 	"\x05steps\x18\x01 \x03(\v2!.rivven.metadata.v1.PartitionStepR\x05steps\x12\x15\n" +
-	"\x06now_ms\x18\x02 \x01(\x03R\x05nowMs\"\xb8\x03\n" +
+	"\x06now_ms\x18\x02 \x01(\x03R\x05nowMs\"\xd7\x03\n" +
 	"\rPartitionStep\x12:\n" +
 	"\x04type\x18\x01 \x01(\x0e2&.rivven.metadata.v1.PartitionStep.TypeR\x04type\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\tR\x05topic\x12\x19\n" +
@@ -1940,7 +1958,9 @@ const file_ringactor_metadata_tracking_proto_rawDesc = "" +
 	"\x0fpartition_epoch\x18\x05 \x01(\x04R\x0epartitionEpoch\x12\x17\n" +
 	"\anode_id\x18\x06 \x01(\x04R\x06nodeId\x12\x14\n" +
 	"\x05nodes\x18\a \x03(\x04R\x05nodes\x12\x16\n" +
-	"\x06reason\x18\b \x01(\tR\x06reason\"\xab\x01\n" +
+	"\x06reason\x18\b \x01(\tR\x06reason\x12\x1d\n" +
+	"\n" +
+	"marks_loss\x18\t \x01(\bR\tmarksLoss\"\xab\x01\n" +
 	"\x04Type\x12\x0f\n" +
 	"\vUNSPECIFIED\x10\x00\x12\t\n" +
 	"\x05ELECT\x10\x01\x12\n" +
@@ -1977,14 +1997,16 @@ const file_ringactor_metadata_tracking_proto_rawDesc = "" +
 	"CancelMove\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\fR\atopicId\x12\x1c\n" +
-	"\tpartition\x18\x03 \x01(\rR\tpartition\"\x96\x01\n" +
+	"\tpartition\x18\x03 \x01(\rR\tpartition\"\xb5\x01\n" +
 	"\vElectLeader\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\fR\atopicId\x12\x1c\n" +
 	"\tpartition\x18\x03 \x01(\rR\tpartition\x12\x17\n" +
 	"\anode_id\x18\x04 \x01(\x04R\x06nodeId\x12\x1f\n" +
 	"\vaccept_loss\x18\x05 \x01(\bR\n" +
-	"acceptLoss\"\x87\x01\n" +
+	"acceptLoss\x12\x1d\n" +
+	"\n" +
+	"marks_loss\x18\x06 \x01(\bR\tmarksLoss\"\x87\x01\n" +
 	"\n" +
 	"TrackTopic\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x19\n" +

@@ -42,7 +42,7 @@ func (e edit) step(step *PartitionStep, nowMs int64) error {
 		if !e.t.UncleanElection && !p.Search.GetAcceptLoss() || p.Leader != 0 {
 			return e.refuse(ReasonNotInSync, "it has a leader, or the topic doesn't allow unclean elections")
 		}
-		return e.continueFrom(step.NodeId)
+		return e.giveUpFor(step.NodeId, step.MarksLoss)
 	case PartitionStep_CALL_ROLL:
 		return e.callRoll(nowMs)
 	case PartitionStep_DROP_SURPLUS:
@@ -83,7 +83,7 @@ func (e edit) electForOperator(c *ElectLeader) error {
 	online := e.s.Node(p.Leader).GetState() == NodeAlive
 	switch {
 	case c.AcceptLoss && (p.CopyOn(node).GetHeld() || !online && slices.Contains(p.Unconfirmed, node)):
-		return e.continueFrom(node)
+		return e.giveUpFor(node, c.MarksLoss)
 	case slices.Contains(p.Isr, node), node == 0 && online:
 		if n := e.s.Node(node); n != nil && (n.Drain || n.Weight == 0 || slices.Contains(p.Failing, node)) {
 			return e.refuse(ReasonNodeUnavailable, "node %d can't take the leadership: it drains, has no weight, or its actor keeps failing", node)
@@ -95,11 +95,11 @@ func (e edit) electForOperator(c *ElectLeader) error {
 	case !c.AcceptLoss:
 		return e.refuse(ReasonNotInSync, "it is offline, and a leader from outside its in-sync set %v may lack acknowledged writes: bring the missing nodes back, or accept the loss", p.Isr)
 	}
-	return e.acceptLoss(node)
+	return e.acceptLoss(node, c.MarksLoss)
 }
 
 // acceptLoss gives up the in-sync set of an offline partition. Node 0 stands for the best replica that is left.
-func (e edit) acceptLoss(node uint64) error {
+func (e edit) acceptLoss(node uint64, isMarked bool) error {
 	p, named := e.p, node != 0
 	if !named {
 		node = e.s.BestLeft(p, func(id uint64) bool { return e.s.Node(id).GetState() == NodeAlive })
@@ -113,7 +113,7 @@ func (e edit) acceptLoss(node uint64) error {
 	case slices.Contains(p.Isr, node) && !p.Unused:
 		return e.refuse(ReasonNotInSync, "node %d is in sync and has not been declared dead: try again shortly, or name another node", node)
 	case e.t.Tracked:
-		return e.continueFrom(node)
+		return e.giveUpFor(node, isMarked)
 	}
 	if !slices.Contains(p.Replicas, node) {
 		p.Replicas = with(without(p.Replicas, p.Leader), node)

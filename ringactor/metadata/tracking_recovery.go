@@ -70,6 +70,7 @@ func recovering(t *Topic, old *Partition, floor uint64, adopted bool) *Partition
 	p := &Partition{
 		Topic: old.Topic, Partition: old.Partition, LeaderEpoch: epoch, PartitionEpoch: epoch,
 		Replicas: slices.Clone(replicas[:min(len(replicas), MaxReplicationFactor)]), Pinned: old.Pinned, Recovery: &Recovery{Needed: needed},
+		LossEpoch: old.LossEpoch,
 	}
 	if t.RanksCopies {
 		p.Recovery.Adopted = adopted

@@ -38,7 +38,8 @@ type Config struct {
 	Partitions int
 	// ReplicationFactor defaults to the cluster's setting.
 	ReplicationFactor int
-	// MinInSync is the smallest number of replicas that must have a write. It defaults to a majority of them.
+	// MinInSync is the smallest number of replicas that must have a write. By default it is a majority of them,
+	// and follows later changes of the factor. It then rises once all partitions have enough replicas in sync.
 	MinInSync int
 	// UncleanElection lets an offline partition lose acknowledged writes in order to get a leader.
 	UncleanElection bool
@@ -157,10 +158,13 @@ type Update struct {
 	MinInSync         int
 	UncleanElection   *bool
 	Settings          *SettingsChange
+	// MinInSyncFollows returns to the default minimum, which follows the factor. It can't be given with MinInSync.
+	MinInSyncFollows bool
 }
 
 // Update changes all the given settings or none. After a change of the factor, moves add or remove replicas.
-// A partition with fewer in-sync replicas than a new minimum acknowledges nothing until enough have caught up.
+// A partition with fewer in-sync replicas than a new MinInSync acknowledges nothing until enough have caught up. The
+// default minimum waits for them instead.
 func (c *Client) Update(ctx context.Context, name string, u Update) error {
 	if u.Settings.isEmpty() {
 		u.Settings = nil
@@ -171,7 +175,10 @@ func (c *Client) Update(ctx context.Context, name string, u Update) error {
 	if err := checkReplication(u.ReplicationFactor, u.MinInSync); err != nil {
 		return err
 	}
-	command := &metadata.UpdateTopicConfig{Name: name}
+	if u.MinInSyncFollows && u.MinInSync != 0 {
+		return invalid("the minimum can't both be %d and follow the replication factor", u.MinInSync)
+	}
+	command := &metadata.UpdateTopicConfig{Name: name, MinimumFollows: u.MinInSyncFollows}
 	if u.ReplicationFactor != 0 {
 		command.ReplicationFactor = new(uint32(u.ReplicationFactor))
 	}

@@ -22,6 +22,8 @@ type Description struct {
 	ReplicationFactor int
 	MinInSync         int
 	UncleanElection   bool
+	// MinInSyncFollows is true if the minimum follows the factor. MinInSync is below a majority while replicas catch up.
+	MinInSyncFollows bool
 	// Settings is nil if the topic has no [Settings].
 	Settings map[string]string
 	// Partitions is indexed by the number of the partition.
@@ -76,6 +78,8 @@ type Partition struct {
 	Copies []Copy
 	// BestCopy is the node with which an offline partition would go on if you accepted a loss now, or 0 if that is unknown.
 	BestCopy uint64
+	// LossEpoch is 0 unless a loss of writes was accepted. Only the leaders since the last one have higher epochs.
+	LossEpoch uint64
 }
 
 // Copy says where the log of one replica ends.
@@ -148,7 +152,7 @@ func describeTopic(a *nodeview.TopicsAnswer[metadata.State], t *metadata.Topic, 
 	return Description{
 		Name: t.GetName(), ID: hex.EncodeToString(t.GetId()), Tracked: t.GetTracked(), ReplicationFactor: int(t.GetReplicationFactor()),
 		MinInSync: int(t.GetMinIsr()), UncleanElection: t.GetUncleanElection(), Settings: t.SettingsMap(), MayBeStale: a.MayBeStale, UnknownID: unknownID,
-		RestoreEpoch: restoreEpoch,
+		RestoreEpoch: restoreEpoch, MinInSyncFollows: t.GetMinimumRule() == metadata.MinimumRule_MINIMUM_RULE_FOLLOWS,
 	}
 }
 
@@ -186,7 +190,8 @@ func dependsOn(p *metadata.Partition, nodes map[uint64]bool) bool {
 func describePartition(a *nodeview.TopicsAnswer[metadata.State], t *metadata.Topic, p *metadata.Partition, key Key) Partition {
 	s := a.State
 	if isRestored(a, t) {
-		p = &metadata.Partition{Topic: p.Topic, Partition: p.Partition, LeaderEpoch: p.LeaderEpoch, Replicas: p.Replicas, Recovery: &metadata.Recovery{}}
+		p = &metadata.Partition{Topic: p.Topic, Partition: p.Partition, LeaderEpoch: p.LeaderEpoch, Replicas: p.Replicas, Recovery: &metadata.Recovery{},
+			LossEpoch: p.LossEpoch}
 	}
 	out := Partition{
 		Key: key, State: stateOf(s, t, p), Leader: p.Leader, Epoch: p.LeaderEpoch, Replicas: cloned(p.Replicas), Eligible: cloned(p.Isr),
@@ -199,6 +204,7 @@ func describePartition(a *nodeview.TopicsAnswer[metadata.State], t *metadata.Top
 		return out
 	}
 	out.InSync = cloned(p.Isr)
+	out.LossEpoch = p.LossEpoch
 	if leader := s.Node(p.Leader); leader != nil {
 		out.PID = key.PID(leader.Address)
 	}

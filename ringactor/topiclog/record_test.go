@@ -1,7 +1,6 @@
 package topiclog_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -11,13 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/node"
-	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/exchange"
@@ -99,7 +94,7 @@ func TestRecordsAreReadAsTheyWereWritten(t *testing.T) {
 func TestPlainTopicsStayPlain(t *testing.T) {
 	simulate(t, testkit.Scenario{}, func(c *cluster) {
 		logs := c.logs(c.Node(1))
-		c.create("orders", topic.Config{Partitions: 1})
+		c.create("orders", withRecords("false"))
 		p, headers := logs.Producer("orders"), []topiclog.Header{{Key: "a"}}
 		for _, r := range []topiclog.Record{{Key: []byte{}}, {Headers: headers}} {
 			_, err := logs.AppendRecords(c.ctx, "orders", 0, nil, topiclog.Record{}, r)
@@ -214,7 +209,7 @@ func TestRecordsAreFixedAtCreation(t *testing.T) {
 	simulate(t, testkit.Scenario{}, func(c *cluster) {
 		c.expectRefusal(c.topics().Create(c.ctx, "orders", withRecords("yes")), partition.ErrInvalid, "want true or false")
 		c.create("orders", withRecords("true"))
-		c.create("invoices", topic.Config{Partitions: 1})
+		c.create("invoices", withRecords("false"))
 		for _, name := range []string{"orders", "invoices"} {
 			for _, change := range []topic.SettingsChange{{Set: *withRecords("true").Settings}, {Set: *withRecords("false").Settings}, {Remove: []string{"log.records"}}} {
 				c.expectRefusal(c.topics().Update(c.ctx, name, topic.Update{Settings: &change}), partition.ErrInvalid, "is fixed")
@@ -223,12 +218,13 @@ func TestRecordsAreFixedAtCreation(t *testing.T) {
 	})
 }
 
-func TestOnlyConfiguredLogsHaveRecordsByDefault(t *testing.T) {
+func TestOnlyLogsInOurFilesHaveRecordsByDefault(t *testing.T) {
 	simulate(t, configuringLogs, func(c *cluster) {
 		topics := c.Node(3).Running().Topics() // it knows the pattern only from the others
 		for _, tc := range []struct{ name, asked, want string }{
 			{"x1", "", "true"}, {"x2", "false", "false"}, {"x3", "true", "true"},
-			{"xs", "", ""}, // the app's own pattern matches it too
+			{"xs", "", "true"}, // the app has declared it
+			{"own", "", ""},
 			{"plain", "", ""},
 		} {
 			cfg := topic.Config{Partitions: 1}
@@ -247,15 +243,7 @@ func TestOnlyConfiguredLogsHaveRecordsByDefault(t *testing.T) {
 
 func TestRecordsAreRefusedUntilAllNodesAreUpgraded(t *testing.T) {
 	simulate(t, configuringLogs, func(c *cluster) {
-		c.crash(c.Node(3))
-		c.sleep(time.Minute)
-		older := &metadata.UpdateNode{NodeId: 3, Generation: c.View().Table().Node(3).Generation, FeatureLevel: new(uint32(featurelevel.Records - 1))}
-		c.call(c.Node(1), time.Minute, func(ctx context.Context) {
-			system := c.Node(1).System()
-			_, err := consensus.Reply[*consensus.Proposed](live.Ask(ctx, system, system.NewLocalPID(actors.RaftName(actors.GroupMeta)), consensus.NewPropose(older)))
-			c.must(err)
-		})
-		c.sleep(time.Second)
+		c.holdAt(featurelevel.Records - 1)
 		c.expectRefusal(c.topics().Create(c.ctx, "orders", withRecords("true")), partition.ErrInvalid, "needs feature level 10")
 		c.expectRefusal(c.topics().Create(c.ctx, "x1", topic.Config{Partitions: 1, ReplicationFactor: 1}), partition.ErrInvalid, "log.records=true needs feature level 10")
 		c.must(c.topics().Create(c.ctx, "orders", topic.Config{Partitions: 1, ReplicationFactor: 1}))

@@ -536,7 +536,7 @@ var (
 	})
 	KafkaGroupStopped = declare(Type{
 		Cause: "kafka_group_stopped", ExitCode: 73, Impact: Advisory, Shared: true,
-		Summary: "a Kafka group waits for a reset after a restore",
+		Summary: "a Kafka group waits for a reset after a restore or a loss",
 		Link:    "operate/log-backups.md#consumers-that-stop",
 		Alert: &Alert{
 			Name: "RivvenKafkaGroupStopped", For: 5 * time.Minute,
@@ -623,6 +623,15 @@ var (
 		Alert: &Alert{
 			Name: "RivvenReadersHeldBack", For: time.Minute,
 			Description: "Readers of committed records get nothing after its first record in a partition.",
+		},
+	})
+	TopicMinimumLow = declare(Type{
+		Cause: "topic_minimum_low", ExitCode: 83, Impact: Advisory,
+		Summary: "a minority of a topic's copies can acknowledge writes",
+		Link:    "cluster/managing-topics.md#change-the-number-of-copies",
+		Alert: &Alert{
+			Name: "RivvenTopicMinimumLow", For: 30 * time.Minute,
+			Description: "While other replicas are away, the loss of one disk can cost acknowledged writes.",
 		},
 	})
 )

@@ -143,6 +143,7 @@ func (g group) joinWithSeat(h *groupspb.ConsumerHeartbeat) *groupspb.Answer {
 	g.ProtocolType = ConsumerProtocol
 	g.Owner = cmp.Or(g.Owner, h.Owner)
 	g.Cluster = cmp.Or(g.Cluster, c.Cluster)
+	g.noteArrival(c.KnownLoss)
 	g.replace(old, m)
 	g.releaseAll(m)
 	m.JoinEpoch = g.raiseEpoch(m)

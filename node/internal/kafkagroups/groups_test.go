@@ -46,6 +46,23 @@ func (g alone) commit(who *groupspb.Caller, want kafkagroups.Code, topics ...*gr
 	g.expect(&groupspb.Commit{Caller: who, Topics: topics, MayCreate: true}, want)
 }
 
+// idleSince reads the group as a review does.
+func (g alone) idleSince() (ms int64) {
+	g.t.Helper()
+	for found, err := range ringactor.Scan[*groupspb.Group](g.t.Context(), g.Harness, g.kind) {
+		if err != nil {
+			g.t.Fatal(err)
+		}
+		ms = found.State.IdleSinceMs
+	}
+	return ms
+}
+
+func (g alone) dropIfIdle(want kafkagroups.Code) {
+	g.t.Helper()
+	g.expect(&groupspb.DropIdle{IdleSinceMs: g.idleSince()}, want)
+}
+
 func joinOf(id, instance string, isNew bool) *groupspb.Join {
 	return &groupspb.Join{
 		Member: &groupspb.Member{Id: id, Instance: instance, SessionMs: 6000, RebalanceMs: 60_000, Protocols: []string{"range"}},
@@ -61,7 +78,7 @@ func (g alone) settle(id, instance string) *groupspb.Caller {
 	return who
 }
 
-func TestOffsetsStayForSevenDaysAfterTheLastMemberOrCommit(t *testing.T) {
+func TestGroupIsIdleSevenDaysAfterTheLastMemberOrCommit(t *testing.T) {
 	g := newAlone(t)
 	g.commit(outsider, 0, offsetsAt(0, 5))
 	g.Advance(kafkagroups.Retention - time.Second)
@@ -74,7 +91,9 @@ func TestOffsetsStayForSevenDaysAfterTheLastMemberOrCommit(t *testing.T) {
 	if a := g.expect(&groupspb.ReadOffsets{}, 0); len(a.Topics) != 1 || !proto.Equal(a.Topics[0], offsetsAt(0, 5)) {
 		t.Fatalf("the offsets are %v", a.Topics)
 	}
+	g.dropIfIdle(kafkagroups.NotEmpty)
 	g.Advance(2 * time.Second)
+	g.dropIfIdle(0)
 	g.expect(&groupspb.Describe{}, kafkagroups.NoSuchGroup)
 	if a := g.expect(&groupspb.ReadOffsets{}, 0); len(a.Topics) != 0 {
 		t.Fatalf("the offsets are still %v", a.Topics)
@@ -227,8 +246,35 @@ func TestCommitRenewsTheSevenDays(t *testing.T) {
 	for _, offset := range []int64{5, 6, 6} {
 		g.commit(outsider, 0, offsetsAt(0, offset))
 		g.Advance(kafkagroups.Retention - time.Second)
-		g.expect(&groupspb.Describe{}, 0)
+		g.dropIfIdle(kafkagroups.NotEmpty)
 	}
 	g.Advance(2 * time.Second)
+	g.dropIfIdle(0)
 	g.expect(&groupspb.Describe{}, kafkagroups.NoSuchGroup)
+}
+
+func TestIdleGroupKeepsItsOffsets(t *testing.T) {
+	g := newAlone(t)
+	g.commit(outsider, 0, offsetsAt(0, 5))
+	g.Advance(10 * kafkagroups.Retention)
+	if a := g.expect(&groupspb.ReadOffsets{}, 0); len(a.Topics) != 1 || !proto.Equal(a.Topics[0], offsetsAt(0, 5)) {
+		t.Fatalf("the offsets are %v", a.Topics)
+	}
+}
+
+func TestGroupThatIsUsedAgainIsNotDropped(t *testing.T) {
+	for name, use := range map[string]func(alone){
+		"a commit": func(g alone) { g.commit(outsider, 0, offsetsAt(0, 5)) },
+		"a member": func(g alone) { g.settle("ann", "") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			g := newAlone(t)
+			g.commit(outsider, 0, offsetsAt(0, 5))
+			g.Advance(kafkagroups.Retention + time.Second)
+			found := &groupspb.DropIdle{IdleSinceMs: g.idleSince()}
+			use(g)
+			g.expect(found, kafkagroups.NotEmpty)
+			g.dropIfIdle(kafkagroups.NotEmpty)
+		})
+	}
 }

@@ -57,7 +57,7 @@ const (
 	MaxOffsetMetadata = 4096
 	// MinSession and MaxSession limit the session timeouts that members ask for.
 	MinSession, MaxSession = time.Second, 30 * time.Minute
-	// Retention is how long a group without members keeps its offsets after its last member or commit.
+	// Retention is how long a group without members keeps its offsets at least, after its last member or commit (idle.go).
 	Retention = 7 * 24 * time.Hour
 
 	// maxMembersBytes limits the names and the metadata of a group's members, and maxAssignmentsBytes their assignments.
@@ -124,7 +124,7 @@ func trackerKind() ringactor.Kind {
 // answer leaves, and a turn that changes nothing writes nothing.
 //
 // Between two turns, no two members have the same id or the same instance. A group without members is in the phase
-// EMPTY, and has a reminder that will delete it. The phases JOINING and SYNCING have a reminder that ends them.
+// EMPTY, and has a reminder that ends its retention. The phases JOINING and SYNCING have a reminder that ends them.
 type group struct {
 	*groupspb.Group
 	turn *ringactor.Turn
@@ -148,6 +148,7 @@ func handle(t *ringactor.Turn, state *groupspb.Group, message proto.Message) (pr
 func (g group) dispatch(message proto.Message) (proto.Message, error) {
 	if m, ok := message.(interface{ GetCaller() *groupspb.Caller }); ok {
 		g.enterCluster(m.GetCaller().GetCluster())
+		g.crossLoss(m.GetCaller())
 	}
 	switch m := message.(type) {
 	case *groupspb.Join:
@@ -182,9 +183,9 @@ func (g group) dispatch(message proto.Message) (proto.Message, error) {
 	case *groupspb.Delete:
 		return answerWith(g.delete(m)), nil
 	case *groupspb.RetentionOver:
-		if len(g.Members) == 0 {
-			g.turn.Delete()
-		}
+		g.endRetention()
+	case *groupspb.DropIdle:
+		return answerWith(g.dropIfIdle(m)), nil
 	default:
 		return nil, ringactor.Unhandled(message)
 	}
@@ -195,8 +196,9 @@ func (g group) exists() bool { return g.Format != 0 }
 
 func (g group) now() int64 { return g.turn.Time().UnixMilli() }
 
-// restartRetention begins the time after which a group without members is deleted.
+// restartRetention begins the time after which a group without members may be deleted.
 func (g group) restartRetention() {
+	g.IdleSinceMs = 0
 	period := emptyRetention
 	switch {
 	case offsetItems.Len(g.turn) > 0:

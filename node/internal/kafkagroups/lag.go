@@ -51,9 +51,11 @@ type survey struct {
 	// outdated lists the offsets whose topics were deleted, in the groups that will soon need their room. Other
 	// groups keep them, because a topic that a repair has lost may still be adopted with its id.
 	outdated []outdatedOffsets
-	// beforeRestore has, by group, the offsets that are older than the last restore of their topics.
+	// beforeRestore has, by group, the offsets that are older than the last restore or loss of their partitions.
 	// ofOtherTopics has those that were committed in another topic with the same name.
 	beforeRestore, ofOtherTopics map[string]map[topicPartition]*groupspb.Offset
+	// isSpent has the groups whose offsets all lie in deleted topics, or before the starts of their logs.
+	isSpent map[string]bool
 }
 
 type outdatedOffsets struct {
@@ -62,7 +64,13 @@ type outdatedOffsets struct {
 }
 
 func (in *Inspector) newSurvey() *survey {
-	return &survey{Inspector: in, topics: map[string]topic.Description{}, beforeRestore: map[string]map[topicPartition]*groupspb.Offset{}, ofOtherTopics: map[string]map[topicPartition]*groupspb.Offset{}}
+	return &survey{
+		Inspector:     in,
+		topics:        map[string]topic.Description{},
+		beforeRestore: map[string]map[topicPartition]*groupspb.Offset{},
+		ofOtherTopics: map[string]map[topicPartition]*groupspb.Offset{},
+		isSpent:       map[string]bool{},
+	}
 }
 
 func (s *survey) topic(ctx context.Context, name string) (topic.Description, error) {
@@ -113,7 +121,7 @@ func (s *survey) offsetsOf(ctx context.Context, group string) ([]client.KafkaGro
 		}
 		for _, o := range t.Offsets {
 			if o.Offset >= 0 && int(o.Partition) < len(present.Partitions) {
-				if o.Epoch < present.RestoreEpoch && o.Offset > 0 {
+				if o.Epoch < max(present.RestoreEpoch, present.Partitions[o.Partition].LossEpoch) && o.Offset > 0 {
 					s.beforeRestore[group][topicPartition{t.Topic, uint32(o.Partition)}] = &groupspb.Offset{Offset: o.Offset, Epoch: o.Epoch}
 				}
 				rows = append(rows, client.KafkaGroupPartition{Topic: t.Topic, Partition: uint32(o.Partition), Offset: new(uint64(o.Offset))}) //nolint:gosec // only partitions that exist are committed
@@ -172,6 +180,7 @@ func (s *survey) measure(ctx context.Context, groups []client.KafkaGroup) {
 	})
 	for i := range groups {
 		g := &groups[i]
+		spent := 0
 		for j, p := range g.Partitions {
 			if len(g.Topics) == 0 || g.Topics[len(g.Topics)-1] != p.Topic {
 				g.Topics = append(g.Topics, p.Topic)
@@ -189,10 +198,14 @@ func (s *survey) measure(ctx context.Context, groups []client.KafkaGroup) {
 				lag := ends[at].Offset - min(max(*p.Offset, starts[at].Offset), ends[at].Offset)
 				g.Partitions[j].Lag = &lag
 				g.Lag += lag
+				if *p.Offset < starts[at].Offset {
+					spent++
+				}
 			}
 		}
 		s.noteDisplaced(ctx, g)
 		s.noteRestores(ctx, g)
+		s.isSpent[g.Name] = g.Problem == "" && g.Stopped == "" && spent == len(g.Partitions)
 	}
 }
 

@@ -97,6 +97,7 @@ func (g group) join(j *groupspb.Join) *groupspb.Answer {
 		return g.invite(m)
 	}
 	g.removeInvitation(m.Id)
+	g.noteArrival(j.KnownLoss)
 	g.ProtocolType = j.ProtocolType
 	isSame := old != nil && g.canSkipRebalance(j, old)
 	formerLeader := g.Leader

@@ -28,7 +28,7 @@ const (
 )
 
 // reviewer is the part of the tracker that reads all groups from time to time. It finds the members whose joins went to
-// another tracker, sets the metrics, and makes room in groups that have many offsets in deleted topics.
+// another tracker, sets the metrics, deletes idle groups, and makes room in groups that have many offsets in deleted topics.
 type reviewer struct {
 	reviews   uint64 // that have begun
 	cancel    func() // ends the step that runs
@@ -90,8 +90,12 @@ func (st *sessionTracker) review(ctx actor.Context) {
 	st.step(ctx, reviewTimeout, func(ctx context.Context) func(actor.Context) {
 		var groups []client.KafkaGroup
 		var members []*groupspb.Admit
+		var idle []idleGroup
 		err := st.client.List(ctx, func(name string, g *groupspb.Group) {
 			groups = append(groups, client.KafkaGroup{Name: name, Owner: g.Owner, MemberCount: len(g.Members)})
+			if g.IdleSinceMs != 0 && len(g.Members) == 0 {
+				idle = append(idle, idleGroup{name, g.IdleSinceMs})
+			}
 			for _, m := range g.Members {
 				members = append(members, &groupspb.Admit{Group: name, Member: m.Id, SessionMs: m.SessionMs})
 			}
@@ -103,7 +107,7 @@ func (st *sessionTracker) review(ctx actor.Context) {
 			}
 			st.adopt(ctx, groups, members)
 			st.reportUsage(groups)
-			st.measureLags(ctx, groups)
+			st.measureLags(ctx, groups, idle)
 		}
 	})
 }
@@ -123,10 +127,14 @@ func (st *sessionTracker) adopt(ctx actor.Context, groups []client.KafkaGroup, m
 	st.memberCount.Set(float64(len(members)))
 }
 
-func (st *sessionTracker) measureLags(ctx actor.Context, groups []client.KafkaGroup) {
+func (st *sessionTracker) measureLags(ctx actor.Context, groups []client.KafkaGroup, idle []idleGroup) {
 	st.step(ctx, reviewTimeout, func(ctx context.Context) func(actor.Context) {
+		surplus, kept := splitForRoom(idle, len(groups))
+		st.client.dropIdle(ctx, surplus, "the cluster needs room for other groups")
 		s := NewInspector(st.client).newSurvey()
 		s.addLags(ctx, groups)
+		spent := slices.DeleteFunc(kept, func(g idleGroup) bool { return !s.isSpent[g.name] })
+		st.client.dropIdle(ctx, spent, "the logs no longer have the records at its offsets")
 		for _, o := range s.outdated {
 			_, _ = st.client.ask(ctx, o.group, o.forget) // the next review tries again
 		}

@@ -181,6 +181,7 @@ func (v *View) topicFindings() []client.Finding {
 		summarizePartitions(client.CauseUnknown, in(client.PartitionUnknown), "the state is unknown"),
 		summarizePartitions(client.CauseTopicUndeclared, v.trackedWhere(func(p *trackedPartition) bool { return p.topic.isUndeclared() }), "no replica runs"),
 		v.retentionFindings(),
+		v.minimumFindings(),
 	)
 }
 

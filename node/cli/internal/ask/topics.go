@@ -58,7 +58,7 @@ func (a topicCommands) create(o *command.Connection) *cobra.Command {
 	}
 	create.Flags().Uint32Var(&topic.Partitions, "partitions", 1, "number of partitions")
 	create.Flags().Uint32Var(&topic.ReplicationFactor, "replication-factor", 0, "replicas of each partition; 0: the cluster's default")
-	create.Flags().Uint32Var(&options.MinInSync, "min-in-sync", 0, minInSyncHelp+"; 0: a majority")
+	create.Flags().Uint32Var(&options.MinInSync, "min-in-sync", 0, minInSyncHelp)
 	create.Flags().BoolVar(&options.UncleanElection, "unclean-election", false, uncleanHelp)
 	create.Flags().StringArrayVar(&set, "set", nil, setHelp)
 	create.Flags().StringVar(&options.Adopt, "adopt", "", "id of a topic with this name that a restore has\nforgotten, whose data the new one takes over")

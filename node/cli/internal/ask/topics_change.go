@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	minInSyncHelp = "fewest replicas that must have a write"
+	minInSyncHelp = "fewest replicas that must have a write;\n0: a majority, which follows the factor"
 	uncleanHelp   = "let an offline partition lose acknowledged\nwrites in order to get a leader"
 	setHelp       = "a setting as `KEY=VALUE`, such as log.max_age=7d\nor log.max_bytes=10GB; repeat it for more"
 )
@@ -63,16 +63,16 @@ func (a topicCommands) update(o *command.Connection) *cobra.Command {
 	c := &cobra.Command{
 		Use: "update NAME", Short: "Change the replication factor, the minimum or the settings of a topic", Args: cobra.ExactArgs(1),
 		Long: `Change the settings of a topic. After a change of the replication factor, moves
-add or remove replicas. A partition with fewer in-sync replicas than a new
-minimum acknowledges nothing until enough have caught up, so raise the factor
-first and the minimum later.
+add or remove replicas. Unless you have set the minimum, it stays a majority of
+the factor, and rises once enough replicas are in sync. A minimum that you set
+holds at once, so a partition with fewer in-sync replicas acknowledges nothing.
 
 --set and --unset change single keys of the map that the topic's replicas
 receive. Keys that begin with "log." belong to the library: log.max_age and
 log.max_bytes limit what each partition of a replicated log keeps, and
 log.compression is none, s2 or producer. With log.protected=true, the topic
 can't be deleted, and with log.backup=false, backups leave out its events.
-log.records and log.compact are fixed when the topic is created.`,
+log.records, log.key_hash and log.compact are fixed when the topic is created.`,
 	}
 	flags := c.Flags()
 	factor := flags.Uint32("replication-factor", 0, "replicas of each partition")

@@ -56,6 +56,9 @@ func topicSettings(topic client.Topic) string {
 	if topic.Tracked {
 		text = fmt.Sprintf("tracked, replication factor %d, at least %d in sync", topic.ReplicationFactor, topic.MinInSync)
 	}
+	if majority := topic.ReplicationFactor/2 + 1; topic.Tracked && topic.MinInSyncFollows && topic.MinInSync < majority {
+		text += fmt.Sprintf(" until %d have caught up", majority)
+	}
 	if topic.UncleanElection {
 		text += ", elections may lose acknowledged writes"
 	}

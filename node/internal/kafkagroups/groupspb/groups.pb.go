@@ -93,12 +93,16 @@ type Group struct {
 	Owner string `protobuf:"bytes,9,opt,name=owner,proto3" json:"owner,omitempty"`
 	// The id of the cluster in which its members have joined. A restore makes a new cluster. It needs feature level 11.
 	Cluster string `protobuf:"bytes,10,opt,name=cluster,proto3" json:"cluster,omitempty"`
-	// The other fields are for the consumer protocol (KIP-848), and need feature level 12.
+	// The next three fields are for the consumer protocol (KIP-848), and need feature level 12.
 	// All members draw their epochs from this counter, so an epoch is never given twice.
 	LastEpoch int32 `protobuf:"varint,11,opt,name=last_epoch,json=lastEpoch,proto3" json:"last_epoch,omitempty"`
 	// Members with equal subscriptions share one.
 	Subscriptions []*Subscription `protobuf:"bytes,12,rep,name=subscriptions,proto3" json:"subscriptions,omitempty"`
 	Tables        []*Table        `protobuf:"bytes,13,rep,name=tables,proto3" json:"tables,omitempty"`
+	// The Caller.known_loss of the member that has found the group empty. It needs feature level 13.
+	KnownLoss uint64 `protobuf:"varint,14,opt,name=known_loss,json=knownLoss,proto3" json:"known_loss,omitempty"`
+	// When the group's retention ended, in Unix milliseconds, or 0 if it has been used since. Older versions ignore it.
+	IdleSinceMs   int64 `protobuf:"varint,15,opt,name=idle_since_ms,json=idleSinceMs,proto3" json:"idle_since_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -222,6 +226,20 @@ func (x *Group) GetTables() []*Table {
 		return x.Tables
 	}
 	return nil
+}
+
+func (x *Group) GetKnownLoss() uint64 {
+	if x != nil {
+		return x.KnownLoss
+	}
+	return 0
+}
+
+func (x *Group) GetIdleSinceMs() int64 {
+	if x != nil {
+		return x.IdleSinceMs
+	}
+	return 0
 }
 
 // Subscription says which topics some members want.
@@ -951,11 +969,15 @@ func (x *Offset) GetEpoch() uint64 {
 
 // Caller says who sends a request. A client that is no member has the generation -1.
 type Caller struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Member        string                 `protobuf:"bytes,1,opt,name=member,proto3" json:"member,omitempty"`
-	Instance      string                 `protobuf:"bytes,2,opt,name=instance,proto3" json:"instance,omitempty"`
-	Generation    int32                  `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
-	Cluster       string                 `protobuf:"bytes,4,opt,name=cluster,proto3" json:"cluster,omitempty"` // the present one, or empty below feature level 11
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Member     string                 `protobuf:"bytes,1,opt,name=member,proto3" json:"member,omitempty"`
+	Instance   string                 `protobuf:"bytes,2,opt,name=instance,proto3" json:"instance,omitempty"`
+	Generation int32                  `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
+	Cluster    string                 `protobuf:"bytes,4,opt,name=cluster,proto3" json:"cluster,omitempty"` // the present one, or empty below feature level 11
+	// The epochs of the last accepted loss in the cluster, and of the last one in the partitions of a commit.
+	// Both are 0 if there was none, as below feature level 13.
+	KnownLoss     uint64 `protobuf:"varint,5,opt,name=known_loss,json=knownLoss,proto3" json:"known_loss,omitempty"`
+	CrossedLoss   uint64 `protobuf:"varint,6,opt,name=crossed_loss,json=crossedLoss,proto3" json:"crossed_loss,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1018,6 +1040,20 @@ func (x *Caller) GetCluster() string {
 	return ""
 }
 
+func (x *Caller) GetKnownLoss() uint64 {
+	if x != nil {
+		return x.KnownLoss
+	}
+	return 0
+}
+
+func (x *Caller) GetCrossedLoss() uint64 {
+	if x != nil {
+		return x.CrossedLoss
+	}
+	return 0
+}
+
 type Join struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Its id is a new one if is_new is set.
@@ -1029,8 +1065,9 @@ type Join struct {
 	Metadata        *Metadata `protobuf:"bytes,5,opt,name=metadata,proto3" json:"metadata,omitempty"`
 	// The client understands Answer.skips_assignment.
 	CanSkipAssignment bool   `protobuf:"varint,6,opt,name=can_skip_assignment,json=canSkipAssignment,proto3" json:"can_skip_assignment,omitempty"`
-	Owner             string `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`     // for a group that has none yet
-	Cluster           string `protobuf:"bytes,8,opt,name=cluster,proto3" json:"cluster,omitempty"` // as in Caller
+	Owner             string `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`                           // for a group that has none yet
+	Cluster           string `protobuf:"bytes,8,opt,name=cluster,proto3" json:"cluster,omitempty"`                       // as in Caller
+	KnownLoss         uint64 `protobuf:"varint,9,opt,name=known_loss,json=knownLoss,proto3" json:"known_loss,omitempty"` // as in Caller
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1119,6 +1156,13 @@ func (x *Join) GetCluster() string {
 		return x.Cluster
 	}
 	return ""
+}
+
+func (x *Join) GetKnownLoss() uint64 {
+	if x != nil {
+		return x.KnownLoss
+	}
+	return 0
 }
 
 type Sync struct {
@@ -2185,6 +2229,51 @@ func (x *Delete) GetHasWaited() bool {
 	return false
 }
 
+// DropIdle deletes a group if it still has this Group.idle_since_ms.
+type DropIdle struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	IdleSinceMs   int64                  `protobuf:"varint,1,opt,name=idle_since_ms,json=idleSinceMs,proto3" json:"idle_since_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DropIdle) Reset() {
+	*x = DropIdle{}
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DropIdle) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DropIdle) ProtoMessage() {}
+
+func (x *DropIdle) ProtoReflect() protoreflect.Message {
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DropIdle.ProtoReflect.Descriptor instead.
+func (*DropIdle) Descriptor() ([]byte, []int) {
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *DropIdle) GetIdleSinceMs() int64 {
+	if x != nil {
+		return x.IdleSinceMs
+	}
+	return 0
+}
+
 // Expire says that the tracker has heard nothing from a member for its whole session.
 type Expire struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2195,7 +2284,7 @@ type Expire struct {
 
 func (x *Expire) Reset() {
 	*x = Expire{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[30]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2207,7 +2296,7 @@ func (x *Expire) String() string {
 func (*Expire) ProtoMessage() {}
 
 func (x *Expire) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[30]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2220,7 +2309,7 @@ func (x *Expire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Expire.ProtoReflect.Descriptor instead.
 func (*Expire) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{30}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Expire) GetMember() string {
@@ -2239,7 +2328,7 @@ type PhaseOver struct {
 
 func (x *PhaseOver) Reset() {
 	*x = PhaseOver{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[31]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2251,7 +2340,7 @@ func (x *PhaseOver) String() string {
 func (*PhaseOver) ProtoMessage() {}
 
 func (x *PhaseOver) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[31]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2264,7 +2353,7 @@ func (x *PhaseOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PhaseOver.ProtoReflect.Descriptor instead.
 func (*PhaseOver) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{31}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{32}
 }
 
 type RetentionOver struct {
@@ -2275,7 +2364,7 @@ type RetentionOver struct {
 
 func (x *RetentionOver) Reset() {
 	*x = RetentionOver{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[32]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2287,7 +2376,7 @@ func (x *RetentionOver) String() string {
 func (*RetentionOver) ProtoMessage() {}
 
 func (x *RetentionOver) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[32]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2300,7 +2389,7 @@ func (x *RetentionOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionOver.ProtoReflect.Descriptor instead.
 func (*RetentionOver) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{32}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{33}
 }
 
 // Answer is the answer to every message.
@@ -2339,7 +2428,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[33]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2351,7 +2440,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[33]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2364,7 +2453,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{33}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Answer) GetCode() int32 {
@@ -2521,7 +2610,7 @@ type MemberView struct {
 
 func (x *MemberView) Reset() {
 	*x = MemberView{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[34]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2533,7 +2622,7 @@ func (x *MemberView) String() string {
 func (*MemberView) ProtoMessage() {}
 
 func (x *MemberView) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[34]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2546,7 +2635,7 @@ func (x *MemberView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberView.ProtoReflect.Descriptor instead.
 func (*MemberView) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{34}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *MemberView) GetId() string {
@@ -2603,7 +2692,7 @@ type Admit struct {
 
 func (x *Admit) Reset() {
 	*x = Admit{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[35]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2615,7 +2704,7 @@ func (x *Admit) String() string {
 func (*Admit) ProtoMessage() {}
 
 func (x *Admit) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[35]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2628,7 +2717,7 @@ func (x *Admit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Admit.ProtoReflect.Descriptor instead.
 func (*Admit) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{35}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Admit) GetGroup() string {
@@ -2663,7 +2752,7 @@ type Renew struct {
 
 func (x *Renew) Reset() {
 	*x = Renew{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[36]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2675,7 +2764,7 @@ func (x *Renew) String() string {
 func (*Renew) ProtoMessage() {}
 
 func (x *Renew) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[36]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2688,7 +2777,7 @@ func (x *Renew) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Renew.ProtoReflect.Descriptor instead.
 func (*Renew) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{36}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Renew) GetGroup() string {
@@ -2709,7 +2798,7 @@ var File_node_internal_kafkagroups_groupspb_groups_proto protoreflect.FileDescri
 
 const file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\n" +
-	"/node/internal/kafkagroups/groupspb/groups.proto\x12\x15rivven.kafkagroups.v1\"\x9a\x04\n" +
+	"/node/internal/kafkagroups/groupspb/groups.proto\x12\x15rivven.kafkagroups.v1\"\xdd\x04\n" +
 	"\x05Group\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x122\n" +
 	"\x05phase\x18\x02 \x01(\x0e2\x1c.rivven.kafkagroups.v1.PhaseR\x05phase\x12\x1e\n" +
@@ -2727,7 +2816,10 @@ const file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\n" +
 	"last_epoch\x18\v \x01(\x05R\tlastEpoch\x12I\n" +
 	"\rsubscriptions\x18\f \x03(\v2#.rivven.kafkagroups.v1.SubscriptionR\rsubscriptions\x124\n" +
-	"\x06tables\x18\r \x03(\v2\x1c.rivven.kafkagroups.v1.TableR\x06tables\"\xc8\x01\n" +
+	"\x06tables\x18\r \x03(\v2\x1c.rivven.kafkagroups.v1.TableR\x06tables\x12\x1d\n" +
+	"\n" +
+	"known_loss\x18\x0e \x01(\x04R\tknownLoss\x12\"\n" +
+	"\ridle_since_ms\x18\x0f \x01(\x03R\vidleSinceMs\"\xc8\x01\n" +
 	"\fSubscription\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +
 	"\x05names\x18\x02 \x03(\tR\x05names\x12\x18\n" +
@@ -2795,14 +2887,17 @@ const file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x1a\n" +
 	"\bmetadata\x18\x03 \x01(\fR\bmetadata\x12\x14\n" +
-	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\"v\n" +
+	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\"\xb8\x01\n" +
 	"\x06Caller\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\tR\x06member\x12\x1a\n" +
 	"\binstance\x18\x02 \x01(\tR\binstance\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x03 \x01(\x05R\n" +
 	"generation\x12\x18\n" +
-	"\acluster\x18\x04 \x01(\tR\acluster\"\xc1\x02\n" +
+	"\acluster\x18\x04 \x01(\tR\acluster\x12\x1d\n" +
+	"\n" +
+	"known_loss\x18\x05 \x01(\x04R\tknownLoss\x12!\n" +
+	"\fcrossed_loss\x18\x06 \x01(\x04R\vcrossedLoss\"\xe0\x02\n" +
 	"\x04Join\x125\n" +
 	"\x06member\x18\x01 \x01(\v2\x1d.rivven.kafkagroups.v1.MemberR\x06member\x12\x15\n" +
 	"\x06is_new\x18\x02 \x01(\bR\x05isNew\x12)\n" +
@@ -2811,7 +2906,9 @@ const file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\bmetadata\x18\x05 \x01(\v2\x1f.rivven.kafkagroups.v1.MetadataR\bmetadata\x12.\n" +
 	"\x13can_skip_assignment\x18\x06 \x01(\bR\x11canSkipAssignment\x12\x14\n" +
 	"\x05owner\x18\a \x01(\tR\x05owner\x12\x18\n" +
-	"\acluster\x18\b \x01(\tR\acluster\"\xc3\x01\n" +
+	"\acluster\x18\b \x01(\tR\acluster\x12\x1d\n" +
+	"\n" +
+	"known_loss\x18\t \x01(\x04R\tknownLoss\"\xc3\x01\n" +
 	"\x04Sync\x125\n" +
 	"\x06caller\x18\x01 \x01(\v2\x1d.rivven.kafkagroups.v1.CallerR\x06caller\x12C\n" +
 	"\vassignments\x18\x02 \x03(\v2!.rivven.kafkagroups.v1.AssignmentR\vassignments\x12#\n" +
@@ -2899,7 +2996,9 @@ const file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\fwith_members\x18\x01 \x01(\bR\vwithMembers\"'\n" +
 	"\x06Delete\x12\x1d\n" +
 	"\n" +
-	"has_waited\x18\x01 \x01(\bR\thasWaited\" \n" +
+	"has_waited\x18\x01 \x01(\bR\thasWaited\".\n" +
+	"\bDropIdle\x12\"\n" +
+	"\ridle_since_ms\x18\x01 \x01(\x03R\vidleSinceMs\" \n" +
 	"\x06Expire\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\tR\x06member\"\v\n" +
 	"\tPhaseOver\"\x0f\n" +
@@ -2968,7 +3067,7 @@ func file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP() []byte {
 }
 
 var file_node_internal_kafkagroups_groupspb_groups_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
+var file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_node_internal_kafkagroups_groupspb_groups_proto_goTypes = []any{
 	(Phase)(0),                   // 0: rivven.kafkagroups.v1.Phase
 	(*Group)(nil),                // 1: rivven.kafkagroups.v1.Group
@@ -3001,13 +3100,14 @@ var file_node_internal_kafkagroups_groupspb_groups_proto_goTypes = []any{
 	(*TopicPartitions)(nil),      // 28: rivven.kafkagroups.v1.TopicPartitions
 	(*Describe)(nil),             // 29: rivven.kafkagroups.v1.Describe
 	(*Delete)(nil),               // 30: rivven.kafkagroups.v1.Delete
-	(*Expire)(nil),               // 31: rivven.kafkagroups.v1.Expire
-	(*PhaseOver)(nil),            // 32: rivven.kafkagroups.v1.PhaseOver
-	(*RetentionOver)(nil),        // 33: rivven.kafkagroups.v1.RetentionOver
-	(*Answer)(nil),               // 34: rivven.kafkagroups.v1.Answer
-	(*MemberView)(nil),           // 35: rivven.kafkagroups.v1.MemberView
-	(*Admit)(nil),                // 36: rivven.kafkagroups.v1.Admit
-	(*Renew)(nil),                // 37: rivven.kafkagroups.v1.Renew
+	(*DropIdle)(nil),             // 31: rivven.kafkagroups.v1.DropIdle
+	(*Expire)(nil),               // 32: rivven.kafkagroups.v1.Expire
+	(*PhaseOver)(nil),            // 33: rivven.kafkagroups.v1.PhaseOver
+	(*RetentionOver)(nil),        // 34: rivven.kafkagroups.v1.RetentionOver
+	(*Answer)(nil),               // 35: rivven.kafkagroups.v1.Answer
+	(*MemberView)(nil),           // 36: rivven.kafkagroups.v1.MemberView
+	(*Admit)(nil),                // 37: rivven.kafkagroups.v1.Admit
+	(*Renew)(nil),                // 38: rivven.kafkagroups.v1.Renew
 }
 var file_node_internal_kafkagroups_groupspb_groups_proto_depIdxs = []int32{
 	0,  // 0: rivven.kafkagroups.v1.Group.phase:type_name -> rivven.kafkagroups.v1.Phase
@@ -3035,7 +3135,7 @@ var file_node_internal_kafkagroups_groupspb_groups_proto_depIdxs = []int32{
 	9,  // 22: rivven.kafkagroups.v1.TransactionalOffsets.topics:type_name -> rivven.kafkagroups.v1.TopicOffsets
 	28, // 23: rivven.kafkagroups.v1.DeleteOffsets.topics:type_name -> rivven.kafkagroups.v1.TopicPartitions
 	0,  // 24: rivven.kafkagroups.v1.Answer.phase:type_name -> rivven.kafkagroups.v1.Phase
-	35, // 25: rivven.kafkagroups.v1.Answer.members:type_name -> rivven.kafkagroups.v1.MemberView
+	36, // 25: rivven.kafkagroups.v1.Answer.members:type_name -> rivven.kafkagroups.v1.MemberView
 	9,  // 26: rivven.kafkagroups.v1.Answer.topics:type_name -> rivven.kafkagroups.v1.TopicOffsets
 	2,  // 27: rivven.kafkagroups.v1.Answer.subscription:type_name -> rivven.kafkagroups.v1.Subscription
 	28, // 28: rivven.kafkagroups.v1.Answer.assigned:type_name -> rivven.kafkagroups.v1.TopicPartitions
@@ -3059,7 +3159,7 @@ func file_node_internal_kafkagroups_groupspb_groups_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc), len(file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   37,
+			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

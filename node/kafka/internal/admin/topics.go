@@ -74,7 +74,8 @@ type newTopic struct {
 func (h *Handlers) createTopic(ctx context.Context, t kmsg.CreateTopicsRequestTopic, onlyCheck bool) (newTopic, error) {
 	view, defaults := h.Brokers.Current(), h.Node.Config()
 	factor := cmp.Or(max(int(t.ReplicationFactor), 0), defaults.Partitioning.ReplicationFactor)
-	settings, err := newSettings(t.Configs, factor, h.inheritance())
+	in := h.inheritance()
+	settings, err := newSettings(t.Configs, factor, in)
 	// Frameworks create their topics at each start, and go on only after "already exists", so that comes first.
 	if err := cmp.Or(h.checkNameIsFree(ctx, t.Topic), err, checkPlacement(view, t, factor)); err != nil {
 		return newTopic{}, err
@@ -84,8 +85,9 @@ func (h *Handlers) createTopic(ctx context.Context, t kmsg.CreateTopicsRequestTo
 	if onlyCheck {
 		return created, nil
 	}
+	minimum := updateOf(settings, in.level).MinInSync
 	return created, asConfigError(h.Node.Topics().Create(ctx, t.Topic, topic.Config{
-		Partitions: created.partitions, ReplicationFactor: max(int(t.ReplicationFactor), 0), MinInSync: updateOf(settings).MinInSync,
+		Partitions: created.partitions, ReplicationFactor: max(int(t.ReplicationFactor), 0), MinInSync: minimum,
 		UncleanElection: settings.UncleanElection, Settings: new(topic.Settings(settings.Settings)),
 	}))
 }

@@ -34,6 +34,31 @@ type Topic struct {
 	Epoch uint64
 	// RestoreEpoch is 0 unless the topic was restored. Offsets from earlier epochs may then point at other records.
 	RestoreEpoch uint64
+	// lossEpochs has the partitions with an accepted loss. Later versions of the topic share the map, so it never changes.
+	lossEpochs map[uint32]uint64
+}
+
+// LossEpoch is like RestoreEpoch for the last accepted loss of a partition.
+func (t *Topic) LossEpoch(partition int32) uint64 { return t.lossEpochs[uint32(partition)] }
+
+// withLosses returns the known losses together with those of some partitions. It leaves known as it is.
+func withLosses(known map[uint32]uint64, partitions []topic.Partition) map[uint32]uint64 {
+	var all map[uint32]uint64
+	for i := range partitions {
+		p := &partitions[i]
+		if p.LossEpoch == known[p.Key.Partition] {
+			continue
+		}
+		if all == nil {
+			all = map[uint32]uint64{}
+			maps.Copy(all, known)
+		}
+		all[p.Key.Partition] = p.LossEpoch
+	}
+	if all == nil {
+		return known
+	}
+	return all
 }
 
 func infoOf(d topic.Description, partitions int) *Topic {
@@ -48,6 +73,7 @@ func infoOf(d topic.Description, partitions int) *Topic {
 		Codec:        codecsByName[codec],
 		Epoch:        kafkagroups.HighestEpoch(d.Partitions),
 		RestoreEpoch: d.RestoreEpoch,
+		lossEpochs:   withLosses(nil, d.Partitions),
 	}
 }
 
@@ -76,6 +102,15 @@ type Topics struct {
 	byName map[string]*Topic
 	// outages has the states of the partitions that can't acknowledge a write, by the ids of their topics.
 	outages map[string]map[uint32]outage
+	// lastLoss is the highest loss epoch that this node has seen in any topic.
+	lastLoss uint64
+}
+
+// LastLoss returns the epoch of the cluster's last accepted loss, as far as this node knows, or 0.
+func (ts *Topics) LastLoss() uint64 {
+	ts.mu.RLock()
+	defer ts.mu.RUnlock()
+	return ts.lastLoss
 }
 
 // NewTopics returns an empty copy. It calls client only when it needs the metadata, so the node may still be starting.
@@ -128,16 +163,20 @@ func (ts *Topics) apply(deltas []topic.Delta, isFirst bool) {
 			continue
 		}
 		partitions, epoch := 0, kafkagroups.HighestEpoch(d.Partitions)
+		var losses map[uint32]uint64
 		if old := ts.byName[d.Topic.Name]; old != nil && old.ID == d.Topic.ID {
 			partitions = old.partitions
 			epoch = max(epoch, old.Epoch)
+			losses = old.lossEpochs
 		}
 		for _, p := range d.Partitions {
 			partitions = max(partitions, int(p.Key.Partition)+1)
 			ts.noteState(p.Key, p.State)
+			ts.lastLoss = max(ts.lastLoss, p.LossEpoch)
 		}
 		info := infoOf(d.Topic, partitions)
 		info.Epoch = epoch
+		info.lossEpochs = withLosses(losses, d.Partitions)
 		ts.byName[d.Topic.Name] = info
 	}
 }
@@ -199,7 +238,13 @@ var codecsByName = map[string]kafkabatch.Codec{"gzip": kafkabatch.Gzip, "snappy"
 
 // SettingsOf collects all that Kafka counts among a topic's settings.
 func SettingsOf(d topic.Description) kafkasettings.Topic {
-	return kafkasettings.Topic{Settings: d.Settings, ReplicationFactor: d.ReplicationFactor, MinInSync: d.MinInSync, UncleanElection: d.UncleanElection}
+	return kafkasettings.Topic{
+		Settings:          d.Settings,
+		ReplicationFactor: d.ReplicationFactor,
+		MinInSync:         d.MinInSync,
+		MinInSyncFollows:  d.MinInSyncFollows,
+		UncleanElection:   d.UncleanElection,
+	}
 }
 
 // failoverTime is how long a partition may lack a leader before clients are told, if a replica that could lead is running.

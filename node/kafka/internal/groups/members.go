@@ -35,6 +35,7 @@ func (h *Handlers) JoinGroup(c *wire.Call, r *kmsg.JoinGroupRequest, out *kmsg.J
 		Session:           time.Duration(r.SessionTimeoutMillis) * time.Millisecond,
 		Rebalance:         time.Duration(r.RebalanceTimeoutMillis) * time.Millisecond,
 		Cluster:           h.clusterForGroups(),
+		KnownLoss:         h.Topics.LastLoss(),
 		WantsInvitation:   r.Version >= 4,
 		CanSkipAssignment: r.Version >= 9,
 	}

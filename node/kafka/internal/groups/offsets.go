@@ -28,7 +28,7 @@ import (
 //   - The request's retention time and leader epochs are ignored. An offset is stored with our own epoch, and its topic's id.
 //   - A member of an unknown group gets ILLEGAL_GENERATION in all versions. Kafka says GROUP_ID_NOT_FOUND from version 9 on.
 //   - If the group takes part in transactions, the commit waits for the offsets of those that have committed.
-//   - A member can't overwrite an offset that a restore has made invalid (restores.go).
+//   - A member can't overwrite an offset that a restore or an accepted loss has made invalid (restores.go).
 //   - While a member of the consumer protocol holds a partition of a deleted topic, a commit of the partition with that
 //     name and number fails as a whole. Kafka stores it for the new topic, whose first records are then skipped.
 func (h *Handlers) OffsetCommit(c *wire.Call, r *kmsg.OffsetCommitRequest, out *kmsg.OffsetCommitResponse) {
@@ -49,11 +49,12 @@ func (h *Handlers) OffsetCommit(c *wire.Call, r *kmsg.OffsetCommitRequest, out *
 		}
 		out.Topics = append(out.Topics, answer)
 	}
+	who := h.callerOf(r.MemberID, r.InstanceID, r.Generation)
 	if len(valid) > 0 && r.Generation >= 0 { // the commit of an outsider may be a tool's reset
-		err = h.checkMembersCommit(ctx, c, r.Group, valid)
+		who.CrossedLoss, err = h.checkMembersCommit(ctx, c, r.Group, valid)
 	}
 	if len(valid) > 0 && err == nil {
-		err = h.ownedGroups(c).Commit(ctx, r.Group, h.callerOf(r.MemberID, r.InstanceID, r.Generation), valid...)
+		err = h.ownedGroups(c).Commit(ctx, r.Group, who, valid...)
 	}
 	for _, t := range out.Topics {
 		for i, p := range t.Partitions {
@@ -164,7 +165,7 @@ func newCommitted(earlierBytes int) committed {
 //
 // After -1 a consumer jumps to the start or the end, so we say it only if we are sure. We differ in these points:
 //   - If the group can't be reached, we close the connection, because no code makes all clients ask again.
-//   - An offset with which a consumer would skip records after a restore gets POLICY_VIOLATION (checkRestored).
+//   - An offset with which a consumer would skip records after a restore or an accepted loss gets POLICY_VIOLATION (checkRestored).
 //   - Leader epochs are -1.
 //   - A member's epoch isn't checked, because reading is harmless, and a client has skipped records after STALE_MEMBER_EPOCH.
 func (h *Handlers) OffsetFetch(c *wire.Call, r *kmsg.OffsetFetchRequest, out *kmsg.OffsetFetchResponse) {
@@ -285,8 +286,8 @@ func (h *Handlers) readCommitted(ctx context.Context, c *wire.Call, g kmsg.Offse
 	return err
 }
 
-// checkRestored refuses to tell a consumer an offset with which it would skip events after a restore. The code isn't
-// OFFSET_OUT_OF_RANGE, after which clients reset their positions by themselves.
+// checkRestored refuses to tell a consumer an offset with which it would skip events after a restore or an
+// accepted loss. The code isn't OFFSET_OUT_OF_RANGE, after which clients reset their positions by themselves.
 func (h *Handlers) checkRestored(ctx context.Context, c *wire.Call, wanted []kmsg.OffsetFetchRequestGroupTopic, stored *committed) error {
 	var jobs []func()
 	var faults []error
@@ -303,7 +304,10 @@ func (h *Handlers) checkRestored(ctx context.Context, c *wire.Call, wanted []kms
 			if err != nil && isRetriable(err) {
 				return err
 			}
-			if i := len(jobs); err == nil && o.Epoch < info.RestoreEpoch {
+			if err != nil {
+				continue
+			}
+			if i := len(jobs); o.Epoch < info.RestoreEpoch || other == nil && o.Epoch < info.LossEpoch(number) {
 				isChecked[o] = true
 				jobs = append(jobs, func() { faults[i] = h.checkOffset(ctx, info, number, o, other != nil) })
 			}
@@ -315,11 +319,12 @@ func (h *Handlers) checkRestored(ctx context.Context, c *wire.Call, wanted []kms
 }
 
 func (h *Handlers) checkOffset(ctx context.Context, t *cluster.Topic, partition int32, o *groupspb.Offset, isOfOtherTopic bool) error {
+	cut := kafkagroups.CutAfter(o.Epoch, t.RestoreEpoch, t.LossEpoch(partition))
 	if isOfOtherTopic {
 		if isDisplaced, err := kafkagroups.IsDisplaced(ctx, h.Logs, t.Key(partition), o); !isDisplaced {
 			return err
 		}
-	} else if offset, err := kafkagroups.RestoredOffset(ctx, h.Logs, t.Key(partition), t.RestoreEpoch, o); offset >= o.Offset {
+	} else if offset, err := kafkagroups.RestoredOffset(ctx, h.Logs, t.Key(partition), cut, o); offset >= o.Offset {
 		return err
 	}
 	return kerr.PolicyViolation

@@ -66,13 +66,16 @@ func asPlainCommit(t kmsg.TxnOffsetCommitRequestTopic) kmsg.OffsetCommitRequestT
 
 func (h *Handlers) commitInTransaction(ctx context.Context, c *wire.Call, r *kmsg.TxnOffsetCommitRequest, offsets []*groupspb.TopicOffsets) error {
 	const firstWithImplicitAdd = 5
-	if err := h.checkMembersCommit(ctx, c, r.Group, offsets); err != nil { // a producer is never a tool that resets the group
+	crossed, err := h.checkMembersCommit(ctx, c, r.Group, offsets) // a producer is never a tool that resets the group
+	if err != nil {
 		return err
 	}
+	who := h.callerOf(r.MemberID, r.InstanceID, r.Generation)
+	who.CrossedLoss = crossed
 	tx := kafkagroups.Transaction{
 		ID: r.TransactionalID, Producer: &ledger.Identity{Producer: r.ProducerID, Epoch: int32(r.ProducerEpoch)}, MayAdd: r.Version >= firstWithImplicitAdd,
 	}
-	err := h.ownedGroups(c).CommitInTransaction(ctx, r.Group, h.callerOf(r.MemberID, r.InstanceID, r.Generation), tx, offsets...)
+	err = h.ownedGroups(c).CommitInTransaction(ctx, r.Group, who, tx, offsets...)
 	if _, isOfGroup := errors.AsType[kafkagroups.Code](err); isOfGroup {
 		return err
 	}

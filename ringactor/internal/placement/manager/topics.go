@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/logsettings"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -107,7 +108,7 @@ func (r *topicRequests) createTopic(ctx actor.Context, request *partition.Create
 	t = &metadata.Topic{Name: request.GetName(), ReplicationFactor: factor, MinIsr: cmp.Or(request.GetMinIsr(), factor/2+1), Tracked: state.WouldTrack(request.GetName())}
 	command := &metadata.CreateTopic{
 		Name: t.Name, ReplicationFactor: factor, MinIsr: t.MinIsr, UncleanElection: request.GetUncleanElection(), Id: request.GetId(), EpochFloor: &floor,
-		Settings: settingsOf(request),
+		Settings: settingsOf(request), MinimumRule: minimumRuleOf(request, state.MinFeatureLevel()),
 	}
 	if t.Tracked && !request.GetAdopt() {
 		command.Cluster = r.m.cfg.topicCluster()
