@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -29,6 +30,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/node"
+	"github.com/hupe1980/rivven-cluster/node/coord"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -101,7 +103,14 @@ func routesToRead(t *testing.T, kinds, groups []string) (paths []string) {
 	if err = errors.Join(err, yaml.Unmarshal(text, &api)); err != nil {
 		t.Fatal(err)
 	}
-	queries := map[string]string{"/readyz": "?verbose", "/v1/events": "?follow=false&tail=4096", "/v1/watch": "?follow=false", "/v1/topics/{name}/watch": "?follow=false"}
+	queries := map[string]string{
+		"/readyz":                 "?verbose",
+		"/v1/events":              "?follow=false&tail=4096",
+		"/v1/watch":               "?follow=false",
+		"/v1/read":                "?keys=k",
+		"/v1/changes":             "?after=1",
+		"/v1/topics/{name}/watch": "?follow=false",
+	}
 	for path, methods := range api.Paths {
 		names := kinds
 		if strings.Contains(path, "{group}") {
@@ -162,7 +171,12 @@ func TestUsersDataReachesOnlyThoseWhoMayReadStates(t *testing.T) {
 	span.End()
 	groups := n.Store().Reader.Groups()
 	ask("POST", api+"/v1/raft/"+groups[slices.IndexFunc(groups, func(g string) bool { return strings.Contains(g, "unsaved") })]+"/snapshot", "admin-token")
-	ask("PUT", api+"/v1/config/"+marker+"-setting", "admin-token")
+	plantKeysAndLocks(ctx, t, n.Coordination())
+	for _, path := range []string{"/v1/config", "/v1/locks", "/v1/leases", "/v1/events?follow=false&tail=4096"} {
+		if text := ask("GET", api+path, "support-token"); !strings.Contains(text, marker) {
+			t.Errorf("a token that may read states gets %.300q at %s", text, path)
+		}
+	}
 	until(t, "those who may read states see the details", time.Minute, func() error {
 		status, log := ask("GET", api+"/v1/status", "support-token"), logged.String()
 		for text, parts := range map[string][]string{status: {"-key", "-error", "-halt", "-snapshot"}, log: {"-panic", "-actor", "-activity", "-receiver"}} {
@@ -193,7 +207,6 @@ func TestUsersDataReachesOnlyThoseWhoMayReadStates(t *testing.T) {
 	expectClean("the health address", ask("GET", health+"/readyz?verbose", "admin-token"), causes...)
 	expectClean("the status", ask("GET", api+"/v1/status", "viewer-token"), causes...)
 	expectClean("the bundle", ask("GET", api+"/debug/bundle", "admin-token"), append(causes, "the handler panicked", "replica halted")...)
-	ask("DELETE", api+"/v1/config/"+marker+"-setting", "admin-token")
 	expectClean("the traces", fmt.Sprintf("%+v", spans.GetSpans()), "ring request")
 	for _, path := range routesToRead(t, slices.Collect(maps.Keys(kinds)), n.Store().Reader.Groups()) {
 		expectClean("the health address at "+path, ask("GET", health+path, ""))
@@ -201,8 +214,30 @@ func TestUsersDataReachesOnlyThoseWhoMayReadStates(t *testing.T) {
 			if token == "caller-token" && strings.HasPrefix(path, "/v1/kinds/order/") && strings.HasSuffix(path, "/events") {
 				continue // the kind exposes them to this token
 			}
-			// Read-only tokens may read the configuration.
-			expectClean(path+" with "+token, strings.ReplaceAll(ask("GET", api+path, token), marker+"-setting", ""))
+			text := ask("GET", api+path, token)
+			expectClean(path+" with "+token, text)
+			if strings.Contains(text, base64.StdEncoding.EncodeToString([]byte(marker))) {
+				t.Errorf("%s with %s has an encoded value: %.300q", path, token, text)
+			}
+		}
+	}
+}
+
+// plantKeysAndLocks puts the marker into names, and into the values of the names that routesToRead asks for.
+func plantKeysAndLocks(ctx context.Context, t *testing.T, c *coord.Client) {
+	t.Helper()
+	for _, key := range []string{"k", marker + "-setting"} {
+		if _, err := c.Put(ctx, key, []byte(marker)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	lease, err := c.Lease(ctx, time.Minute, marker+"-lease")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"order", marker + "-election"} {
+		if _, err := lease.Campaign(ctx, name, []byte(marker)); err != nil {
+			t.Fatal(err)
 		}
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestKafkaRolesReachOnlyTheirPrefixes(t *testing.T) {
+func TestKafkaRolesReachOnlyTheirNames(t *testing.T) {
 	both, err := KafkaRole([]string{"orders."}, []string{"clicks", "views"}, []string{"team a;b,c="})
 	if err != nil {
 		t.Fatal(err)
@@ -18,8 +18,17 @@ func TestKafkaRolesReachOnlyTheirPrefixes(t *testing.T) {
 	}{
 		{both, "orders.eu", may{produce: true}},
 		{both, "orders", may{}},
-		{both, "views2", may{consume: true}},
-		{both, "team a;b,c=1", may{group: true}},
+		{both, "views", may{consume: true}},
+		{both, "views2", may{}},
+		{both, "views-pii", may{}},
+		{both, "team a;b,c=", may{group: true}},
+		{both, "team a;b,c=1", may{}},
+		{"kafka:produce=orders*", "orders", may{produce: true}},
+		{"kafka:produce=orders*", "orders2", may{produce: true}},
+		{"kafka:produce=orders*", "order", may{}},
+		{"kafka:produce=orders_", "orders_eu", may{produce: true}},
+		{"kafka:produce=orders,orders-", "orders.eu", may{}},
+		{"kafka:manage=team1", "team10", may{}},
 		{both, "team a", may{}},
 		{"kafka:produce=*", "anything", may{produce: true}},
 		{"kafka:produce=orders;groups=shop-", "shop-1", may{group: true}},
@@ -42,12 +51,35 @@ func TestKafkaRolesReachOnlyTheirPrefixes(t *testing.T) {
 	}
 }
 
+func TestGroupsCoverTheirOwnTransactionalIDs(t *testing.T) {
+	const process = "-0b5c7f4e-93d1-4c0a-8f27-6a1e5d3b9c42"
+	role := Role("kafka:produce=orders;groups=billing,shop-")
+	for id, want := range map[string]bool{
+		"billing":                     true,
+		"billing" + process + "-12":   true,
+		"billing-0_3":                 true,
+		"shop-anything":               true,
+		"shop":                        false,
+		"billing-1":                   false,
+		"billing-eu":                  false,
+		"billing-eu-0_3":              false,
+		"billing-eu" + process + "-1": false,
+		"billing2" + process + "-1":   false,
+		"billing" + process:           false,
+		"billing" + process + "-1-eu": false,
+		process + "-1":                false,
+	} {
+		if got := role.MayUseTransactionalID(id); got != want {
+			t.Errorf("%s may use %s: %t, want %t", role, id, got, want)
+		}
+	}
+}
+
 func TestFaultyKafkaRolesAreRefused(t *testing.T) {
 	for role, want := range map[string]string{
 		"kafka:":                        "none of",
 		"kafka:manage=":                 "is empty",
 		"kafka:produce":                 "is empty",
-		"kafka:produce=orders*":         "no pattern",
 		"kafka:consume=orders":          "needs both",
 		"kafka:manage=a;groups=billing": "needs both",
 		"kafka:produce=a;admin=b":       "none of",
@@ -73,7 +105,7 @@ func FuzzKafkaRolesGrantNothingElse(f *testing.F) {
 		}
 		_, hasKeys := role.Keys()
 		if hasKeys || role.Allows(ReadOnly) || role.Permits(Describe, other) || role.MayProduce(other) || role.MayManage(other) || !role.MayUseGroup(group) ||
-			role.MayConsume(other) != (topic == anyName || strings.HasPrefix(other, topic)) {
+			!role.MayConsume(topic) || role.MayConsume(other) && !strings.HasPrefix(other, strings.TrimSuffix(topic, "*")) {
 			t.Errorf("%s allows something else than was asked for", role)
 		}
 	})

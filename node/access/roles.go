@@ -12,7 +12,7 @@ import (
 // as "caller+states:cart,order", one of [KeyRole], such as "keys:jobs/", or one of [KafkaRole].
 type Role string
 
-// The roles. ReadOnly allows requests that change nothing and return no secrets; Admin allows all
+// The roles. ReadOnly allows requests that change nothing and return no users' data; Admin allows all
 // requests. Caller allows calls to the kinds that [Role.With] names, and nothing else.
 const (
 	ReadOnly Role = "read-only"
@@ -33,7 +33,8 @@ const (
 	Watch
 	// Call sends exposed messages. The role Caller has it.
 	Call
-	// ReadStates shows keys and their states. Roles with "+states" have it.
+	// ReadStates shows keys and their states. Roles with "+states" have it. A role that has it for all kinds, which
+	// an empty kind asks for, may also read the cluster's configuration keys, locks and leases.
 	ReadStates
 )
 

@@ -137,6 +137,16 @@ func (t *Tokens) Authenticate(token string) (Principal, bool) {
 	}
 }
 
+// Principals returns those who have a token, in the order of the file.
+func (t *Tokens) Principals() []Principal {
+	entries, _ := t.current([sha256.Size]byte{})
+	principals := make([]Principal, len(entries))
+	for i, e := range entries {
+		principals[i] = e.principal
+	}
+	return principals
+}
+
 // Fingerprint is equal for two files that give the same tokens the same names and roles, whatever their order and their
 // comments. It is 0 only if t is nil.
 func (t *Tokens) Fingerprint() (sum uint64) {

@@ -51,8 +51,9 @@ func (s eventHandlers) getEvents(w http.ResponseWriter, r *http.Request) error {
 				}
 				continue
 			}
+			showsKeys := s.server().mayReadStates(r)(allKinds)
 			for _, e := range page.Values {
-				if e.Key != "" && isForThePublic(r) {
+				if e.Key != "" && !showsKeys {
 					e.Key, e.Message = "", "a key of the configuration has changed"
 				}
 				if err := out.Send(e.ID, e); err != nil {

@@ -152,6 +152,7 @@ type need struct {
 	kind       string // empty if any kind will do
 	revocable  bool   // the request is a stream, which ends with its token
 	scoped     bool   // in place of the role, one for prefixes will do
+	showsKeys  bool   // the answer has configuration keys, locks or leases, which are users' data
 }
 
 // permissions translates the needs that concern a kind.
@@ -172,11 +173,14 @@ func (s *Server) needOf(r *http.Request) need {
 	case found.Needs == operation.NoToken:
 		return need{}
 	case found.Needs == operation.ReadOnly:
-		return need{role: access.ReadOnly, revocable: found.Slow, scoped: found.Scoped}
+		return need{role: access.ReadOnly, revocable: found.Slow, scoped: found.Scoped, showsKeys: found.Scoped}
 	default:
 		return need{role: access.Admin, scoped: found.Scoped}
 	}
 }
+
+// allKinds asks for a permission that isn't limited to some kinds.
+const allKinds = ""
 
 // adminOnly is a permission that only the role admin has.
 const adminOnly access.Permission = -1
@@ -200,6 +204,8 @@ func (n need) lacking(role access.Role) string {
 		return "a token that is not read-only"
 	case n.role != noRole && !role.Allows(n.role):
 		return "the role " + string(n.role)
+	case n.showsKeys && !role.Permits(access.ReadStates, allKinds):
+		return "a token with --read-states or --prefix"
 	case n.role != noRole, n.permission == access.Describe && n.kind == "", role.Permits(n.permission, n.kind):
 		return ""
 	case n.permission == adminOnly:

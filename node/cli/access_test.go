@@ -46,6 +46,7 @@ func TestAdminAPIOnTheNetwork(t *testing.T) {
 	grafana := create("grafana", "--read-only") // while the node runs
 	as(grafana, cli.ExitOK, "status")
 	as(grafana, cli.ExitUnauthorized, "kv", "put", "greeting", "bye")
+	as(grafana, cli.ExitUnauthorized, "kv", "get", "greeting")
 	as(alice, cli.ExitOK, "kv", "get", "greeting")
 
 	joinToken, stderr, exit := run(t, "tls", "token", "create", "--id", "2", "--ca", filepath.Join(dir, "ca"))
@@ -100,6 +101,8 @@ func TestFlagsChooseTheRoleOfAToken(t *testing.T) {
 		"--read-only --read-states":              "read-only+states",
 		"--read-only --read-states --kinds cart": "read-only+states:cart",
 		"--prefix a,b --prefix jobs/":            "keys:a%2Cb,jobs/",
+		"--produce a,a- --produce b*":            "kafka:produce=a,a-,b*",
+		"--produce a,":                           "",
 		"--prefix jobs/ --read-only":             "read-only+keys:jobs/",
 		"--prefix=":                              "",
 		"--prefix jobs/ --kinds cart":            "",

@@ -5,6 +5,8 @@ package cli_test
 import (
 	"io"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -60,6 +62,31 @@ func TestKafkaGroupsAreShownAndReset(t *testing.T) {
 	expect("topics delete orders", 0, "is deleted")
 	expect("topics create orders --partitions 2 --replication-factor 1", 0, "orders")
 	expect("consumers list", 0, "new Empty 0 0 -")
+}
+
+func TestAccessCheckNamesWhatATokenDoesNotCover(t *testing.T) {
+	shop := shoptest.StartWithKafkaGroups(t)
+	t.Setenv("RIVVEN_TOKEN", shoptest.AdminToken)
+	t.Setenv("RIVVEN_SERVER", shop.AdminAddress())
+	if _, messages, exit := run(t, "topics", "create", "orders-pii", "--partitions", "1", "--replication-factor", "1"); exit != 0 {
+		t.Fatal(messages)
+	}
+	check := func(role string, want int, texts ...string) {
+		t.Helper()
+		file := filepath.Join(t.TempDir(), "tokens")
+		if err := os.WriteFile(file, []byte("read-only grafana g\n"+role+" app a\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		out, messages, exit := run(t, "access", "check", "--file", file)
+		for _, text := range texts {
+			if exit != want || !strings.Contains(strings.Join(strings.Fields(out), " "), text) {
+				t.Errorf("%s: exit %d, want %d and %q\n%s%s", role, exit, want, text, out, messages)
+			}
+		}
+	}
+	check("kafka:consume=orders;groups=ship", 1,
+		"ADD app consume topic orders-pii orders- app groups group shipping shipping grafana may not read keys")
+	check("kafka:consume=orders,orders-;groups=ship,shipping", 0, "covers all present names")
 }
 
 func metricsOf(t *testing.T, shop *shoptest.Shop) string {

@@ -25,7 +25,7 @@ type Event struct {
 	Partition *uint32   `json:"partition,omitempty"`                   // of the kind or the topic
 	Replicas  []uint64  `json:"replicas,omitempty" openapi:"[]NodeID"` // node ids
 	Reason    string    `json:"reason,omitempty"`
-	Key       string    `json:"key,omitempty"` // of the configuration
+	Key       string    `json:"key,omitempty"` // of the configuration; only for tokens that may read it
 	Revision  uint64    `json:"revision,omitempty"`
 }
 

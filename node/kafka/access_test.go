@@ -24,9 +24,9 @@ import (
 func TestTLSAndRoles(t *testing.T) {
 	dir := t.TempDir()
 	tokenFile, auditFile := filepath.Join(dir, "tokens"), filepath.Join(dir, "audit")
-	producer, err := access.KafkaRole([]string{"orders"}, nil, nil)
+	producer, err := access.KafkaRole([]string{"orders*"}, nil, nil)
 	must(t, err)
-	consumer, err := access.KafkaRole(nil, []string{"orders"}, []string{"billing"})
+	consumer, err := access.KafkaRole(nil, []string{"orders*"}, []string{"billing"})
 	must(t, err)
 	tokens, lines := map[string]string{}, map[string]string{}
 	for name, role := range map[string]access.Role{"admin": access.Admin, "watcher": access.ReadOnly, "producer": producer, "consumer": consumer} {

@@ -22,15 +22,15 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/kafka"
 )
 
-// allRoles has each sort of role. The neighbour has all of Kafka's rights, but for other names, and the stranger has no token.
+// allRoles has each sort of role. The neighbour has all of Kafka's rights, but for shorter names, and the stranger has no token.
 var allRoles = map[string]access.Role{
 	"admin":     access.Admin,
 	"watcher":   access.ReadOnly,
 	"inspector": "read-only+states",
 	"producer":  "kafka:produce=orders",
-	"consumer":  "kafka:consume=orders;groups=billing",
-	"manager":   "kafka:manage=orders",
-	"neighbour": "kafka:produce=other;consume=other;groups=other;manage=other",
+	"consumer":  "kafka:consume=orders;groups=billing,billing-",
+	"manager":   "kafka:manage=orders,orders-",
+	"neighbour": "kafka:produce=order;consume=order;groups=bill;manage=order",
 	"caller":    "caller+states:orders,billing",
 	"follower":  "read-only:orders,billing",
 	"keys":      "keys:orders,billing",

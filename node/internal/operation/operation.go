@@ -30,6 +30,7 @@ type Spec struct {
 	Route string
 	Needs Need
 	// Scoped also admits tokens that are limited to prefixes. The handler must then check each key, lock and lease.
+	// Those are users' data, so the role read-only isn't admitted unless it may read states.
 	Scoped bool
 	// Parameters lists all parameters. The server refuses any others in the query.
 	Parameters []Parameter

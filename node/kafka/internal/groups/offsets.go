@@ -232,6 +232,8 @@ func answerOffsets(c *wire.Call, g kmsg.OffsetFetchRequestGroup, stored *committ
 		wanted = stored.topics
 	}
 	out := kmsg.OffsetFetchResponseGroup{Group: g.Group, ErrorCode: groupCode(err)}
+	// The text that a consumer commits with an offset is users' data.
+	maySeeTexts := c.Principal.Role.MayUseGroup(g.Group) || c.Principal.Role.Permits(access.ReadStates, "")
 	for _, t := range wanted {
 		answer := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic}
 		code := out.ErrorCode // the oldest versions have only the codes of the partitions
@@ -244,7 +246,10 @@ func answerOffsets(c *wire.Call, g kmsg.OffsetFetchRequestGroup, stored *committ
 				p.ErrorCode = kerr.UnstableOffsetCommit.Code
 			}
 			if o := stored.offsets[t.Topic][number]; o != nil && p.ErrorCode == 0 {
-				p.Offset, p.Metadata = o.Offset, new(string(o.Metadata))
+				p.Offset = o.Offset
+				if maySeeTexts {
+					p.Metadata = new(string(o.Metadata))
+				}
 				o.Metadata = nil // or a small request could repeat a partition, and get a huge answer
 			}
 			answer.Partitions = append(answer.Partitions, p)

@@ -44,7 +44,7 @@ func TestSubscriptionCoversWholeNamesThatItsRoleMayConsume(t *testing.T) {
 		"orders stock":              {Role: "admin", Pattern: "(^orders)|stock"},
 		"orders-eu orders-us stock": {Role: "admin", Pattern: "orders-.*", Names: []string{"orders-eu", "stock"}},
 		"orders-eu":                 {Role: "kafka:consume=orders-eu", Pattern: ".*", Names: []string{"stock"}},
-		"orders-us":                 {Role: "kafka:consume=orders", Names: []string{"orders-nil", "orders-us", "stock"}},
+		"orders-us":                 {Role: "kafka:consume=orders-", Names: []string{"orders", "orders-nil", "orders-us", "stock"}},
 		"stock":                     {Role: "admin", Pattern: `\Qstock`},
 	} {
 		var got []string

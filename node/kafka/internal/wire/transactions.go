@@ -9,11 +9,10 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/internal/ledger"
+	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/kafka/internal/errcode"
 	"github.com/hupe1980/rivven-cluster/node/kafka/internal/meters"
 )
-
-// A token's prefixes for groups also cover its transactional ids, because apps such as Kafka Streams begin both with their name.
 
 var (
 	errInvalidID  = errcode.Refuse(kerr.InvalidRequest, "a transactional id has 1 to %d bytes of UTF-8", ledger.MaxIDBytes)
@@ -28,7 +27,7 @@ func IsValidTransactionalID(id string) bool {
 // CheckTransactionalID refuses a client that may not produce with an id.
 func (c *Call) CheckTransactionalID(id string) error {
 	switch {
-	case !c.Principal.Role.MayUseGroup(id):
+	case !c.Principal.Role.MayUseTransactionalID(id):
 		return c.Forbid(kerr.TransactionalIDAuthorizationFailed, id)
 	case !IsValidTransactionalID(id):
 		return errInvalidID
@@ -39,7 +38,9 @@ func (c *Call) CheckTransactionalID(id string) error {
 }
 
 // MayDescribeTransaction reports whether the client may find an id's coordinator, and see its transaction.
-func (c *Call) MayDescribeTransaction(id string) bool { return c.MayDescribeGroup(id) }
+func (c *Call) MayDescribeTransaction(id string) bool {
+	return c.Principal.Role.MayUseTransactionalID(id) || c.Principal.Role.Allows(access.ReadOnly)
+}
 
 // CheckDescribeTransaction refuses a client that may not do that, and audits the refusal.
 func (c *Call) CheckDescribeTransaction(id string) error {
