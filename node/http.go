@@ -20,6 +20,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/node/events"
 	"github.com/hupe1980/rivven-cluster/node/internal/devhost"
+	"github.com/hupe1980/rivven-cluster/node/internal/localuser"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
 )
 
@@ -109,6 +110,8 @@ func (r *root) openAccess(actor.Context) (err error) {
 			return fmt.Errorf("admin.token_file: %w", err)
 		}
 		r.publish(func(f *nodeState) { f.tokens = r.tokens })
+	} else if localuser.AdmitsEverybody() {
+		log.Warn("this system doesn't tell who is calling, so every user of the machine is an admin: set admin.token_file")
 	}
 	if cfg.AuditFile != "" {
 		if r.audit, err = access.OpenAudit(cfg.AuditFile, log, n.system.Metrics()); err != nil {

@@ -153,6 +153,7 @@ type need struct {
 	revocable  bool   // the request is a stream, which ends with its token
 	scoped     bool   // in place of the role, one for prefixes will do
 	showsKeys  bool   // the answer has configuration keys, locks or leases, which are users' data
+	isProbe    bool   // a node without tokens serves it to every user
 }
 
 // permissions translates the needs that concern a kind.
@@ -172,6 +173,8 @@ func (s *Server) needOf(r *http.Request) need {
 		return need{permission: permissions[found.Needs], kind: found.values["name"], revocable: found.Slow}
 	case found.Needs == operation.NoToken:
 		return need{}
+	case found.Probe:
+		return need{role: access.ReadOnly, isProbe: true}
 	case found.Needs == operation.ReadOnly:
 		return need{role: access.ReadOnly, revocable: found.Slow, scoped: found.Scoped, showsKeys: found.Scoped}
 	default:
@@ -241,6 +244,12 @@ func (s *Server) identify(r *http.Request, needed need) (access.Principal, *clie
 	if s.cfg.Tokens == nil {
 		if !s.ownHost(r.Host) {
 			return access.Principal{}, &client.Error{Code: client.CodeForbidden, Message: fmt.Sprintf("host %.260q is not a name of this server: use its IP address, or set a token", r.Host)}
+		}
+		if needed == (need{}) || needed.isProbe {
+			return access.Principal{}, nil
+		}
+		if _, err := localUserOf(r); err != nil {
+			return access.Principal{}, &client.Error{Code: client.CodeForbidden, Message: err.Error()}
 		}
 		return access.Principal{}, nil
 	}

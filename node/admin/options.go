@@ -44,7 +44,8 @@ type Config struct {
 	// Kinds are the kinds whose exposed messages and events the API serves. Optional.
 	Kinds []ringactor.Kind
 
-	// Tokens decides who may use the API. If it is nil, everybody who can connect may do everything, but the Host header of requests must
+	// Tokens decides who may use the API. If it is nil, this process's user and root may do everything, and all
+	// others get only the probes and the metrics. The Host header of requests must then
 	// be an IP address, "localhost" or one of Hosts. Otherwise a web site could use a DNS name of its own to reach the API through a browser.
 	Tokens *access.Tokens
 	Hosts  []string

@@ -76,6 +76,7 @@ func New(cfg Config) (*Server, error) {
 	failures := errorLog(s.log)
 	s.api = s.httpServer(s.guardedRoutes(), failures)
 	s.api.ConnState = s.countConnections
+	s.api.ConnContext = rememberUser
 	if s.dev != nil {
 		s.dev.API = s.api
 	}

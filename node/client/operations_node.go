@@ -9,6 +9,7 @@ func (operations) CheckLive() (op operation.Of[none, *Health]) {
 	op.Spec = declare(spec{
 		Route:   "GET /livez",
 		Needs:   operation.ReadOnly,
+		Probe:   true,
 		Summary: "Check that the node's actors answer. A lost quorum does not make it fail.",
 		Answer:  "The node is healthy.",
 	})
@@ -19,6 +20,7 @@ func (operations) CheckReady() (op operation.Of[none, *Health]) {
 	op.Spec = declare(spec{
 		Route:   "GET /readyz",
 		Needs:   operation.ReadOnly,
+		Probe:   true,
 		Summary: "Check that the node has joined, has caught up, and is not draining.",
 		Parameters: []parameter{
 			{Name: "verbose", Type: operation.Flag, Description: "List the conditions, and diagnose the cluster."},
@@ -32,6 +34,7 @@ func (operations) GetMetrics() (op operation.Of[none, none]) {
 	op.Spec = declare(spec{
 		Route:    "GET /metrics",
 		Needs:    operation.ReadOnly,
+		Probe:    true,
 		Summary:  "Metrics for Prometheus.",
 		Download: "text/plain",
 		Answer:   "The metrics, in a format that Accept chooses.",

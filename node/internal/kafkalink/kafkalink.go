@@ -50,6 +50,9 @@ type Host struct {
 	Audit   *access.Audit
 	Log     *zap.Logger
 	Metrics actors.Metrics
+	// ChecksUsers limits a server without tokens to the node's own user and root. The command dev serves everybody,
+	// because its clients often run in containers.
+	ChecksUsers bool
 }
 
 // Listener is an open [Endpoint]. If that uses TLS, so do its connections.

@@ -6,7 +6,8 @@ info:
   description: |
     Served by every node of a cluster, by default on 127.0.0.1:9094. Any node answers any request: writes and linearizable
     reads are forwarded to the leader. Every failure is an Error with a stable code. A write that is answered with the code
-    unknown_outcome may or may not take effect: read before writing again. Where tokens are configured, GET requests need the
+    unknown_outcome may or may not take effect: read before writing again. Without tokens, only the node's own user and
+    root are served, except for /livez, /readyz and /metrics. Where tokens are configured, GET requests need the
     role read-only, all others and GET /v1/backup the role admin. Reading keys, locks and leases needs
     read-only+states. The messages and events of a kind need the role
     admin or a token for that kind. A token for prefixes may use keys, transactions, changes and locks within them, and

@@ -32,6 +32,8 @@ type Spec struct {
 	// Scoped also admits tokens that are limited to prefixes. The handler must then check each key, lock and lease.
 	// Those are users' data, so the role read-only isn't admitted unless it may read states.
 	Scoped bool
+	// Probe marks the health checks and the metrics, which a node without tokens serves to every user of its machine.
+	Probe bool
 	// Parameters lists all parameters. The server refuses any others in the query.
 	Parameters []Parameter
 

@@ -95,6 +95,7 @@ func (c *Conn) setToNow(t *atomic.Int64) { t.Store(int64(c.server.Now())) }
 func (c *Conn) serve() {
 	defer c.close()
 	defer c.survivePanic()
+	c.checkLocalUser()
 	err := c.readRequests()
 	if v, ok := errors.AsType[*violation](err); ok {
 		c.server.Meters.Refused(v.why, zap.String("remote", c.remote), zap.Error(v))

@@ -49,7 +49,7 @@ func (c *Conn) checkHeader(h header, size int) error {
 	r, isKnown := c.server.byKey[h.key]
 	limit := MaxRequestBytes
 	switch {
-	case c.server.Tokens != nil && c.token == "":
+	case c.server.Tokens != nil && c.token == "", c.userRefusal != nil:
 		limit = MaxUnauthenticatedBytes
 	case h.key == kmsg.Produce.Int16():
 		limit = maxProduceBytes

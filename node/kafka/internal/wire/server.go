@@ -35,6 +35,8 @@ type Config struct {
 	Metrics actors.Metrics
 	Meters  *meters.Meters
 	clock.Clock
+	// ChecksUsers limits a server without tokens to the node's own user and root.
+	ChecksUsers       bool
 	Requests, Answers *budget.Pool
 	// IsCutOff reports whether clients are better off with another node.
 	IsCutOff func() bool

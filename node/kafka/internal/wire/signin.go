@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/node/access"
+	"github.com/hupe1980/rivven-cluster/node/internal/localuser"
 	"github.com/hupe1980/rivven-cluster/node/kafka/internal/meters"
 )
 
@@ -20,11 +21,29 @@ type session struct {
 	token string
 	// expectsBareToken means that the next message is SASL's own, without a header, as it is after version 0 of the handshake.
 	expectsBareToken bool
+	// localUser has opened the connection, and userRefusal says why that user isn't served. Both are set before the first
+	// request, and only if the server checks users.
+	localUser   localuser.User
+	userRefusal error
+}
+
+// checkLocalUser treats another user of the machine like a client without a valid token.
+func (c *Conn) checkLocalUser() {
+	if !c.server.ChecksUsers {
+		return
+	}
+	c.localUser, c.userRefusal = localuser.Check(c.socket.LocalAddr(), c.socket.RemoteAddr())
+	if c.userRefusal != nil {
+		c.setToNow(&c.unauthenticatedSince)
+	}
 }
 
 // authenticate checks the token again for each request, so that revoking it takes effect on open connections. A client
 // without a valid token is refused with Kafka's codes for a while, because it would retry a closed connection without a word.
 func (c *Conn) authenticate() access.Principal {
+	if c.userRefusal != nil {
+		return access.Principal{}
+	}
 	if c.server.Tokens == nil {
 		return access.Principal{Role: access.Admin}
 	}
@@ -65,6 +84,9 @@ func SASLAuthenticate(c *Call, r *kmsg.SASLAuthenticateRequest, out *kmsg.SASLAu
 	if !c.conn.signIn(r.SASLAuthBytes) {
 		out.ErrorCode = kerr.SaslAuthenticationFailed.Code
 		out.ErrorMessage = new(`the password is no valid token: "rivven-node access create" makes one`)
+		if err := c.conn.userRefusal; err != nil {
+			out.ErrorMessage = new(err.Error())
+		}
 		c.conn.retire() // one guess for each connection
 	}
 }
@@ -88,6 +110,10 @@ func (c *Conn) readBareToken(f *Frame) error {
 // signIn takes the message of SASL PLAIN (RFC 4616): an identity, a user name and a password, with zeros between them.
 // The token names its principal, so only the password counts. Without tokens any password will do.
 func (c *Conn) signIn(message []byte) bool {
+	if c.userRefusal != nil {
+		c.server.Meters.Refused(meters.NotSignedIn, zap.String("remote", c.remote), zap.Error(c.userRefusal))
+		return false
+	}
 	if c.server.Tokens == nil {
 		return true
 	}

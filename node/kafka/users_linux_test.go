@@ -1,0 +1,32 @@
+//go:build long
+
+package kafka_test
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/hupe1980/rivven-cluster/node/internal/fortests/otheruser"
+	"github.com/hupe1980/rivven-cluster/node/kafka"
+)
+
+func TestWithoutTokensOtherUsersAreRefused(t *testing.T) {
+	dial := otheruser.Dialer(t, otheruser.Nobody)
+	c := startNodes(t, 1, nil)
+	own := c.dial(0)
+	wantCode(t, "the own user's topic", own.createTopic("orders", 1), nil)
+
+	socket, err := dial(c.ctx, "tcp", c.address(0))
+	must(t, err)
+	defer socket.Close()
+	nobody, refused := wire{t, socket}, kerr.TopicAuthorizationFailed
+	wantCode(t, "produce", nobody.produce("orders", 0, kafka.Batch(nil, "a")).ErrorCode, refused)
+	wantCode(t, "fetch", nobody.fetch(fetchRequest("orders", 0))[0].ErrorCode, refused)
+	wantCode(t, "commit", nobody.commit("billing", "orders", 1, ""), kerr.GroupAuthorizationFailed)
+	wantCode(t, "delete", nobody.deleteTopic("orders"), refused)
+	signIn := &kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte("\x00\x00any")}
+	wantCode(t, "any password", codeFor(signIn)(nobody), kerr.SaslAuthenticationFailed)
+	wantCode(t, "the own user's password", codeFor(signIn)(own), nil)
+}
