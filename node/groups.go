@@ -8,6 +8,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/destructive"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/members"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
@@ -32,7 +33,9 @@ func (n *Node) RemoveGroup(ctx context.Context, group string) error {
 		return err
 	}
 	left := !slices.Contains(logstore.GroupsWithState(n.Store().Reader), group) // removed by an earlier call
-	return n.removeReplica(ctx, group, goesOn || left)
+	err = n.removeReplica(ctx, group, goesOn || left)
+	destructive.LogCall(ctx, n.System(), destructive.Line{Operation: "node.Node.RemoveGroup", Target: group}, err)
+	return err
 }
 
 // ForceRemoveGroup does the same as RemoveGroup without checking that the replica has no vote. Use it to remove a group from all nodes if its
@@ -41,7 +44,9 @@ func (n *Node) ForceRemoveGroup(ctx context.Context, group string) error {
 	if err := n.checkAppGroup(group); err != nil {
 		return err
 	}
-	return n.removeReplica(ctx, group, false)
+	err := n.removeReplica(ctx, group, false)
+	destructive.LogCall(ctx, n.System(), destructive.Line{Operation: "node.Node.ForceRemoveGroup", Target: group}, err)
+	return err
 }
 
 func (n *Node) checkAppGroup(group string) error {

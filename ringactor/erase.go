@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/hupe1980/rivven-cluster/internal/destructive"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/kindclient"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
@@ -35,7 +36,9 @@ func (m member) erase(ctx context.Context, kind, key string) error {
 	if err != nil {
 		return err
 	}
-	return k.Erase(ctx, key)
+	err = k.Erase(ctx, key)
+	destructive.LogCall(ctx, m.system, destructive.Line{Operation: "ringactor.Erase", Target: kind}, err)
+	return err
 }
 
 func (*outsider) erase(_ context.Context, kind, _ string) error {

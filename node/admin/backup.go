@@ -84,6 +84,20 @@ func (s backupHandlers) getBackup(w http.ResponseWriter, r *http.Request) error 
 	return nil
 }
 
+func (s backupHandlers) getKeys(_ http.ResponseWriter, r *http.Request) (*client.BackupKeys, error) {
+	if s.cfg.Self.ClusterID() == "" {
+		return nil, &client.Error{Code: client.CodeUnavailable, Message: "this node has no state yet"}
+	}
+	keys, err := backend.AskReplica[*backup.Keys](r.Context(), s.backend, s.backupActor(), &backup.GetKeys{})
+	if err == nil {
+		err = keys.Err
+	}
+	if err != nil {
+		return nil, backend.GroupError(actors.GroupMeta, err)
+	}
+	return &keys.BackupKeys, nil
+}
+
 func (s backupHandlers) renew(_ http.ResponseWriter, r *http.Request) (none, error) {
 	unencrypted, err := flag(r, "unencrypted")
 	if err != nil {

@@ -6,8 +6,6 @@ import (
 	"net/http"
 	"time"
 
-	"go.uber.org/zap"
-
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
 	"github.com/hupe1980/rivven-cluster/node/client"
@@ -53,10 +51,10 @@ func (s topicHandlers) resetConsumer(_ http.ResponseWriter, r *http.Request, dec
 	if err := decode(&to); err != nil {
 		return nil, err
 	}
-	out, err := consumer.Reset(r.Context(), s, r.PathValue("consumer"), to)
-	if err == nil && !to.DryRun {
-		s.log.Info("consumer reset", zap.String("consumer", r.PathValue("consumer")), zap.Int("partitions", len(out.Moves)), zap.String("client", r.RemoteAddr))
+	if to.DryRun {
+		noteHarmless(r)
 	}
+	out, err := consumer.Reset(r.Context(), s, r.PathValue("consumer"), to)
 	return out, consumerError(err)
 }
 

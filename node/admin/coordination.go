@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
 
@@ -94,6 +95,9 @@ func (s coordHandlers) postTxn(_ http.ResponseWriter, r *http.Request, decode fu
 		return nil, err
 	}
 	result, err := s.service.Txn(r.Context(), t)
+	if slices.ContainsFunc(t.Then, func(op coord.Op) bool { return op.Type == coordapi.OpDeletePrefix }) {
+		s.server().logPrefixDeletion(r, err)
+	}
 	if err != nil {
 		return nil, err
 	}

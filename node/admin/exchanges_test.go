@@ -278,6 +278,8 @@ var exchanges = []exchange{
 	{operation: "POST /v1/backup/renew", want: 409, code: client.CodeRefused},
 	{operation: "POST /v1/backup/renew", path: "/v1/backup/renew?unencrypted=perhaps", want: 400, code: client.CodeInvalid},
 	{operation: "POST /v1/backup/renew", fault: mute, want: 504, code: client.CodeTimeout},
+	{operation: "GET /v1/backup/keys", want: 200},
+	{operation: "GET /v1/backup/keys", fault: mute, want: 504, code: client.CodeTimeout},
 	{operation: "POST /v1/backup/accept", want: 409, code: client.CodeRefused},
 	{operation: "POST /v1/backup/accept", fault: mute, want: 504, code: client.CodeTimeout},
 	{operation: "GET /v1/backup", fault: snapshotted, want: 200},

@@ -56,7 +56,7 @@ func TestInputIsHonouredOrRefused(t *testing.T) {
 
 func TestRevokedTokenEndsItsStream(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "tokens")
-	written := os.WriteFile(file, []byte("read-only bob s3cret"), 0o600)
+	written := os.WriteFile(file, []byte("read-only+states bob s3cret"), 0o600)
 	tokens, err := access.OpenTokens(file, zap.NewNop())
 	if err := errors.Join(written, err); err != nil {
 		t.Fatal(err)

@@ -175,6 +175,9 @@ func (in inspection) importLines() (*adminwire.Imported, error) {
 	if in.refuseUnknown {
 		store = in.kind.ImportKnown
 	}
+	if in.check || in.Get("existing") != "overwrite" {
+		noteHarmless(in.Request)
+	}
 	done, err := store(in.Context(), in.lines, int(max(in.firstLine, 1)), in.Get("existing"), in.check)
 	if failure, ok := errors.AsType[*ringactor.Error](err); ok {
 		answer := backend.APIError(err)

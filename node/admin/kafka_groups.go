@@ -6,8 +6,6 @@ import (
 	"net/http"
 	"time"
 
-	"go.uber.org/zap"
-
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
 	"github.com/hupe1980/rivven-cluster/node/client"
@@ -56,10 +54,10 @@ func (s topicHandlers) resetKafkaGroup(_ http.ResponseWriter, r *http.Request, d
 	if s.lacksKafkaGroups(r.Context()) {
 		return nil, errNoKafkaGroups
 	}
-	out, err := kafkagroups.NewInspector(s).Reset(r.Context(), r.PathValue("group"), reset)
-	if err == nil && !out.DryRun {
-		s.log.Info("consumer group reset", zap.String("group", r.PathValue("group")), zap.Int("partitions", len(out.Moves)), zap.String("client", r.RemoteAddr))
+	if reset.To.DryRun {
+		noteHarmless(r)
 	}
+	out, err := kafkagroups.NewInspector(s).Reset(r.Context(), r.PathValue("group"), reset)
 	return out, groupChangeError(err)
 }
 

@@ -10,8 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"go.uber.org/zap"
-
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
 	"github.com/hupe1980/rivven-cluster/node/client"
@@ -177,7 +175,6 @@ func (s kindHandlers) deleteKind(_ http.ResponseWriter, r *http.Request) (none, 
 	if _, err := backend.Propose[*metadata.KindChanged](r.Context(), s.backend, &metadata.DeleteKind{Name: name, Id: k.GetKind().GetId()}); err != nil {
 		return nil, err
 	}
-	s.log.Info("kind deleted", zap.String("kind", name), zap.String("client", r.RemoteAddr))
 	return nil, nil
 }
 

@@ -189,6 +189,5 @@ func (s memberHandlers) removeMember(_ http.ResponseWriter, r *http.Request, id 
 	if _, err := backend.Propose[*metadata.NodeChanged](r.Context(), s.backend, &metadata.DeregisterNode{NodeId: id, Generation: n.GetGeneration()}); err != nil {
 		return nil, err
 	}
-	s.log.Info("node removed", zap.Uint64("node_id", id), zap.String("client", r.RemoteAddr))
 	return nil, nil
 }

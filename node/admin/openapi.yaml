@@ -4,8 +4,10 @@ info:
   description: |
     Served by every node of a cluster, by default on 127.0.0.1:9094. Any node answers any request: writes and linearizable
     reads are forwarded to the leader. Every failure is an Error with a stable code. A write that is answered with the code
-    unknown_outcome may or may not take effect: read before writing again. Where tokens are configured, GET requests need the
-    role read-only, all others and GET /v1/backup the role admin. The messages and events of a kind need the role
+    unknown_outcome may or may not take effect: read before writing again. Without tokens, only the node's own user and
+    root are served, except for /livez, /readyz and /metrics. Where tokens are configured, GET requests need the
+    role read-only, all others and GET /v1/backup the role admin. Reading keys, locks and leases needs
+    read-only+states. The messages and events of a kind need the role
     admin or a token for that kind. A token for prefixes may use keys, transactions, changes and locks within them, and
     its own leases. admin.health_address serves /livez, /readyz and
     /metrics alone, to anybody. On loopback there is /debug/pprof as well. All other routes refuse parameters, bodies
@@ -114,6 +116,21 @@ paths:
         '401': {$ref: '#/components/responses/Error'}
         '403': {$ref: '#/components/responses/Error'}
         '409': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+        '504': {$ref: '#/components/responses/Error'}
+  /v1/backup/keys:
+    get:
+      operationId: getBackupKeys
+      summary: The public keys for which to encrypt a downloaded backup.
+      responses:
+        '200':
+          description: Whether the cluster encrypts, and this node's keys.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/BackupKeys'}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
         '503': {$ref: '#/components/responses/Error'}
         '504': {$ref: '#/components/responses/Error'}
   /v1/backup/renew:
@@ -3747,6 +3764,16 @@ components:
       type: object
       required: [total]
       description: AddPartitions says how many partitions a topic should have.
+    BackupKeys:
+      properties:
+        encrypted: {type: boolean, description: '`encrypted` says that the cluster encrypts, even if this node doesn''t have the keys.'}
+        encrypt_to:
+          items: {type: string}
+          type: array
+          description: '`encrypt_to` has the public keys of age in this node''s setting backup.encrypt_to.'
+      type: object
+      required: [encrypted]
+      description: BackupKeys says how a cluster encrypts its backups.
     BackupLogs:
       properties:
         topics:
@@ -4175,7 +4202,7 @@ components:
           type: array
           description: Node ids.
         reason: {type: string}
-        key: {type: string, description: Of the configuration.}
+        key: {type: string, description: Of the configuration; only for tokens that may read it.}
         revision: {type: integer, minimum: 0}
       type: object
       required: [id, time, type, message]

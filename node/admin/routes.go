@@ -87,6 +87,7 @@ func (s *Server) routeTable() []route {
 		writes(api.WatchEvents().Spec, events.getEvents),
 		writes(api.WatchConfig().Spec, events.watchConfig),
 		writes(api.GetBackup().Spec, backup.getBackup),
+		answers(api.GetBackupKeys(), backup.getKeys),
 		answers(api.RenewBackup(), backup.renew),
 		answers(api.AcceptBackupLosses(), backup.acceptLosses),
 		answers(api.GetWipe(), wipeHandlers{p}.getWipe),
@@ -103,6 +104,9 @@ func (s *Server) routeTable() []route {
 	}
 	table = slices.Concat(s.exposedTable(), table, s.topicTable(), s.ledgerTable(), s.coordinationTable(), s.inspectionTable())
 	for i, r := range table {
+		if r.Destroys {
+			r.serve = s.logged(r)
+		}
 		table[i].serve = s.checked(r)
 	}
 	return slices.Concat(s.healthTable(), table, s.devTable())

@@ -235,7 +235,8 @@ func TestWritesAreNotLoggedAtLevelInfo(t *testing.T) {
 	c := w.client(t)
 	_, put := c.PutConfig(t.Context(), "k", nil)
 	_, created := c.CreateTopic(t.Context(), client.CreateTopic{Name: "x", Partitions: 1})
-	if err := errors.Join(put, created, c.DeleteTopic(t.Context(), "x")); err != nil {
+	_, deleted := c.DeleteConfig(t.Context(), "k")
+	if err := errors.Join(put, created, deleted); err != nil {
 		t.Fatal(err)
 	}
 	for _, e := range logged.All() {

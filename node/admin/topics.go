@@ -226,6 +226,9 @@ func (s topicHandlers) elect(_ http.ResponseWriter, r *http.Request, decode func
 	if err := decode(&in); err != nil {
 		return nil, err
 	}
+	if !in.AcceptLoss {
+		noteHarmless(r)
+	}
 	return nil, s.topics().Elect(r.Context(), r.PathValue("name"), partition, topic.Election(in))
 }
 

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/node/cli"
+	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/recovery"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/raftactor/members"
@@ -53,10 +54,33 @@ func backupWithoutPartition(t *testing.T) []byte {
 	return out.Bytes()
 }
 
+// nodeWithoutKeys stands in for a node that lacks the route for the keys of backups.
+func nodeWithoutKeys(backup []byte, schedule *client.BackupStatus) *httptest.Server {
+	return httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/v1/backup":
+			_, _ = w.Write(backup)
+		case "/v1/status":
+			reply(w, http.StatusOK, client.Status{Backup: schedule})
+		default:
+			reply(w, http.StatusNotFound, client.Error{Code: client.CodeNotFound, Message: "no such path"})
+		}
+	}))
+}
+
+func TestBackupSaveRefusesPlainTextIfANodeCannotNameTheKeys(t *testing.T) {
+	server := nodeWithoutKeys(nil, &client.BackupStatus{Encrypted: true})
+	defer server.Close()
+	_, stderr, exit := run(t, "backup", "save", filepath.Join(t.TempDir(), "backup"), "--server", server.URL)
+	if exit != cli.ExitUsage || !strings.Contains(stderr, "--encrypt-to") {
+		t.Errorf("exit %d: %s", exit, stderr)
+	}
+}
+
 func TestCommandsNameAMissingPartition(t *testing.T) {
 	await.Medium(t)
 	backup := backupWithoutPartition(t)
-	earlierVersion := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(backup) }))
+	earlierVersion := nodeWithoutKeys(backup, nil)
 	defer earlierVersion.Close()
 	p := &program{t, t.TempDir()}
 	p.must("tls", "ca", "create", "--out", filepath.Join(p.dir, "ca"))

@@ -224,7 +224,7 @@ func (p parcels) badPlans() {
 	})
 	p.expect("runs apply plan --server "+restored, 2, `this is "restored"`)
 	p.expect("runs apply plan --server "+p.AdminAddress()+","+restored, 2, "two clusters")
-	p.t.Setenv("RIVVEN_TOKEN", shoptest.ViewerToken)
+	p.t.Setenv("RIVVEN_TOKEN", shoptest.SupportToken)
 	p.expect("runs apply plan", 7, "2 remaining")
 	p.wantRuns(workflow.Running, 0, "e-1", "e-2")
 }

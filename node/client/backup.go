@@ -16,6 +16,7 @@ import (
 // Backup copies a backup of all groups of the cluster to w, through the first node that can collect
 // one. If groups can't be read, the error names them. Only ctx limits the time. Check the result
 // with recovery.Inspect: a node of an earlier version sends only the groups that it has itself.
+// The result isn't encrypted: see [Client.BackupKeys].
 func (c *Client) Backup(ctx context.Context, w io.Writer) error {
 	return c.BackupWith(ctx, w, BackupOptions{})
 }
@@ -68,6 +69,19 @@ type BackupTopic struct {
 	Short int `json:"short,omitempty"`
 	// Missing counts the events that the short logs lack, as far as their ends were known.
 	Missing uint64 `json:"missing,omitempty"`
+}
+
+// BackupKeys says how a cluster encrypts its backups.
+type BackupKeys struct {
+	// Encrypted says that the cluster encrypts, even if this node doesn't have the keys.
+	Encrypted bool `json:"encrypted"`
+	// EncryptTo has the public keys of age in this node's setting backup.encrypt_to.
+	EncryptTo []string `json:"encrypt_to,omitempty"`
+}
+
+// BackupKeys returns the keys for which to encrypt the result of [Client.Backup] before storing it.
+func (c *Client) BackupKeys(ctx context.Context) (*BackupKeys, error) {
+	return Invoke(ctx, c, Operations.GetBackupKeys(), nil, nil)
 }
 
 // RenewOptions are the options of [Client.RenewBackup].

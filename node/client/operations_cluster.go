@@ -67,6 +67,7 @@ func (operations) RemoveMember() (op operation.Of[none, none]) {
 	op.Spec = declare(spec{
 		Route:      "DELETE /v1/members/{node}",
 		Needs:      operation.Admin,
+		Destroys:   true,
 		Summary:    "Remove a node that has stopped and has no replicas. If it starts again, it joins again.",
 		Parameters: []parameter{nodeParam},
 		Answer:     "The node is removed.",
@@ -159,8 +160,9 @@ func (operations) ListBlocked() (op operation.Of[none, *Blocked]) {
 
 func (operations) BlockNode() (op operation.Of[none, *BlockedNode]) {
 	op.Spec = declare(spec{
-		Route: "PUT /v1/blocked/{node}",
-		Needs: operation.Admin,
+		Route:    "PUT /v1/blocked/{node}",
+		Needs:    operation.Admin,
+		Destroys: true,
 		Summary: "Remove a node from the metadata's Raft group, and make all members refuse its certificate. Send the request to " +
 			"another node than the one to block.",
 		Parameters: []parameter{
@@ -281,9 +283,10 @@ func (operations) TransferLeadership() (op operation.Of[none, *RaftTransferred])
 
 func (operations) ChangeGroupMember() (op operation.Of[none, *RaftMembers]) {
 	op.Spec = declare(spec{
-		Route:   "POST /v1/raft/{group}/members",
-		Needs:   operation.Admin,
-		Summary: "Add, promote, demote or remove a node's replica. If the autopilot runs, it may change the membership again.",
+		Route:    "POST /v1/raft/{group}/members",
+		Needs:    operation.Admin,
+		Destroys: true,
+		Summary:  "Add, promote, demote or remove a node's replica. If the autopilot runs, it may change the membership again.",
 		Parameters: []parameter{
 			groupParam,
 			{Name: "change", Required: true, Limits: "enum=add-learner,enum=promote,enum=demote,enum=remove"},

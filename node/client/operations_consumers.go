@@ -33,6 +33,7 @@ func (operations) ResetConsumer() (op operation.Of[*ResetConsumer, *ConsumerRese
 	op.Spec = declare(spec{
 		Route:       "POST /v1/consumers/{consumer}/reset",
 		Needs:       operation.Admin,
+		Destroys:    true,
 		Summary:     "Move the cursors of a consumer.",
 		Description: "It also works while the consumer runs.",
 		Parameters:  []parameter{consumerParam},
@@ -71,6 +72,7 @@ func (operations) ResetKafkaGroup() (op operation.Of[*ResetKafkaGroup, *KafkaGro
 	op.Spec = declare(spec{
 		Route:       "POST /v1/kafka-groups/{group}/reset",
 		Needs:       operation.Admin,
+		Destroys:    true,
 		Summary:     "Move the offsets of a consumer group.",
 		Description: "It moves all of them or none, and is refused while the group has members.",
 		Parameters:  []parameter{kafkaGroupParam},
@@ -84,6 +86,7 @@ func (operations) DeleteKafkaGroup() (op operation.Of[none, none]) {
 	op.Spec = declare(spec{
 		Route:       "DELETE /v1/kafka-groups/{group}",
 		Needs:       operation.Admin,
+		Destroys:    true,
 		Summary:     "Delete a consumer group with its offsets.",
 		Description: "It is refused while the group has members.",
 		Parameters:  []parameter{kafkaGroupParam},

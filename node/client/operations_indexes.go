@@ -77,6 +77,7 @@ func (operations) DropUnique() (op operation.Of[none, none]) {
 	op.Spec = declare(spec{
 		Route:       "DELETE /v1/kinds/{name}/uniques/{index}",
 		Needs:       operation.AdministerKind,
+		Destroys:    true,
 		Summary:     "Remove a unique index that no leader's program has.",
 		Description: "Its values are released in the background. It answers 409 if a leader would add the index again.",
 		Parameters:  []parameter{kindParam, indexParam},

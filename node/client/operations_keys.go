@@ -61,6 +61,7 @@ func (operations) DeleteKey() (op operation.Of[none, none]) {
 	op.Spec = declare(spec{
 		Route:       "DELETE /v1/kinds/{name}/keys/{key}",
 		Needs:       operation.AdministerKind,
+		Destroys:    true,
 		Summary:     "Delete the state, the items, the reminders and the history of a key.",
 		Description: "The handler is not called. Messages and activities of the key go on.",
 		Parameters:  []parameter{kindParam, kindKeyParam},
@@ -74,6 +75,7 @@ func (operations) EraseKey() (op operation.Of[none, *adminwire.Erasing]) {
 	op.Spec = declare(spec{
 		Route:       "POST /v1/kinds/{name}/erase/{key}",
 		Needs:       operation.AdministerKind,
+		Destroys:    true,
 		Summary:     "Make all that is stored for a key or a run unreadable.",
 		Description: "Repeat the request while the answer has next. The key need not exist. A run must have ended.",
 		Parameters:  []parameter{kindParam, kindKeyParam, nextParam},
@@ -156,6 +158,7 @@ func (operations) CommitTransaction() (op operation.Of[none, none]) {
 	op.Spec = declare(spec{
 		Route:       "POST /v1/kinds/{name}/locks/commit",
 		Needs:       operation.AdministerKind,
+		Destroys:    true,
 		Summary:     "Commit a transaction that is in doubt.",
 		Description: "The keys before this one follow. It answers 400 if the transaction is not in doubt at the key, and 404 if it has ended.",
 		Parameters:  []parameter{kindParam, lockedKeyParam, transactionParam},
@@ -169,6 +172,7 @@ func (operations) AbortTransaction() (op operation.Of[none, none]) {
 	op.Spec = declare(spec{
 		Route:       "POST /v1/kinds/{name}/locks/abort",
 		Needs:       operation.AdministerKind,
+		Destroys:    true,
 		Summary:     "Abort a transaction that is in doubt.",
 		Description: "The keys before this one follow. It answers 400 if the transaction is not in doubt at the key, and 404 if it has ended.",
 		Parameters:  []parameter{kindParam, lockedKeyParam, transactionParam},
@@ -221,6 +225,7 @@ func (operations) Purge() (op operation.Of[none, *adminwire.Purged]) {
 	op.Spec = declare(spec{
 		Route:       "POST /v1/kinds/{name}/purge",
 		Needs:       operation.AdministerKind,
+		Destroys:    true,
 		Summary:     "Remove all pending work of a key or of the whole kind.",
 		Description: "Repeat the request while the answer has next. The keys are paused from the first request until the last.",
 		Parameters: []parameter{
@@ -268,6 +273,7 @@ func (operations) DropPending() (op operation.Of[none, *adminwire.Resolved]) {
 	op.Spec = declare(spec{
 		Route:       "POST /v1/kinds/{name}/pending/drop",
 		Needs:       operation.AdministerKind,
+		Destroys:    true,
 		Summary:     "Give up what has an id, or what is selected and stuck.",
 		Description: "Select as for a retry. A key that waits for a dropped call or activity receives a Failure.",
 		Parameters:  []parameter{kindParam, pendingIDParam, pendingKeyParam, pendingPlaceParam, pendingTypeParam, allStuckParam, nextParam},
@@ -294,6 +300,7 @@ func (operations) ImportKeys() (op operation.Of[none, *adminwire.Imported]) {
 	op.Spec = declare(spec{
 		Route:       "POST /v1/kinds/{name}/import",
 		Needs:       operation.AdministerKind,
+		Destroys:    true,
 		Summary:     "Store lines of an export.",
 		Description: "All lines are checked before one is stored. An error names its line, and says if others were stored.",
 		Parameters: []parameter{

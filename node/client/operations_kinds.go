@@ -35,6 +35,7 @@ func (operations) DeleteKind() (op operation.Of[none, none]) {
 	op.Spec = declare(spec{
 		Route:      "DELETE /v1/kinds/{name}",
 		Needs:      operation.Admin,
+		Destroys:   true,
 		Summary:    "Delete a kind that no node runs any more, with the state of all its keys.",
 		Parameters: []parameter{nameParam},
 		Answer:     "The kind is deleted.",
@@ -47,6 +48,7 @@ func (operations) UpdateKind() (op operation.Of[*KindUpdate, *KindStatus]) {
 	op.Spec = declare(spec{
 		Route:      "PATCH /v1/kinds/{name}",
 		Needs:      operation.Admin,
+		Destroys:   true,
 		Summary:    "Change the replication factor of a kind, or whether its partitions split by themselves.",
 		Parameters: []parameter{nameParam},
 		Body:       "At least one of the settings.",

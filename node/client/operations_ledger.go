@@ -23,9 +23,10 @@ func (operations) ListTransactionalIDs() (op operation.Of[none, *TransactionalID
 
 func (operations) AbortLogTransaction() (op operation.Of[none, *TransactionalID]) {
 	op.Spec = declare(spec{
-		Route:   "POST /v1/ledger/abort",
-		Needs:   operation.Admin,
-		Summary: "Abort the open transaction of a transactional id, as its timeout would.",
+		Route:    "POST /v1/ledger/abort",
+		Needs:    operation.Admin,
+		Destroys: true,
+		Summary:  "Abort the open transaction of a transactional id, as its timeout would.",
 		Parameters: []parameter{
 			{Name: "id", Required: true, NotEmpty: true, Limits: "minLength=1,maxLength=512", Description: "The transactional id."},
 			{Name: "number", Type: operation.Number, NotEmpty: true, Limits: "minimum=1", Description: "Abort only the transaction with this number."},
@@ -52,6 +53,7 @@ func (operations) DecideLostTransactions() (op operation.Of[*LossDecision, *Lost
 	op.Spec = declare(spec{
 		Route:       "POST /v1/ledger/losses/{name}",
 		Needs:       operation.Admin,
+		Destroys:    true,
 		Summary:     "Reveal or discard the lost records of a topic, for good.",
 		Description: "It is refused while the ledger searches the logs, unless the body allows that.",
 		Parameters:  []parameter{topicParam},

@@ -31,6 +31,7 @@ func (operations) TrimLog() (op operation.Of[*TrimLog, *LogTrimmed]) {
 	op.Spec = declare(spec{
 		Route:       "POST /v1/topics/{name}/partitions/{partition}/trim",
 		Needs:       operation.Admin,
+		Destroys:    true,
 		Summary:     "Remove the oldest events of a log.",
 		Description: "It can't be undone, and also works on full disks.",
 		Parameters:  []parameter{topicParam, partitionParam},
@@ -44,6 +45,7 @@ func (operations) AcceptLostEvents() (op operation.Of[none, none]) {
 	op.Spec = declare(spec{
 		Route:       "POST /v1/topics/{name}/partitions/{partition}/accept-loss",
 		Needs:       operation.Admin,
+		Destroys:    true,
 		Summary:     "Give up the events of a log that no replica can read.",
 		Description: "That ends the finding topic_events_lost. Readers are still told of the gap.",
 		Parameters:  []parameter{topicParam, partitionParam},

@@ -25,6 +25,17 @@ func (operations) GetBackup() (op operation.Of[none, none]) {
 	return op
 }
 
+func (operations) GetBackupKeys() (op operation.Of[none, *BackupKeys]) {
+	op.Spec = declare(spec{
+		Route:   "GET /v1/backup/keys",
+		Needs:   operation.Admin,
+		Summary: "The public keys for which to encrypt a downloaded backup.",
+		Answer:  "Whether the cluster encrypts, and this node's keys.",
+		Errors:  []int{504},
+	})
+	return op
+}
+
 func (operations) RenewBackup() (op operation.Of[none, none]) {
 	op.Spec = declare(spec{
 		Route:   "POST /v1/backup/renew",
@@ -68,10 +79,11 @@ func (operations) PlanRepair() (op operation.Of[none, *Repair]) {
 
 func (operations) ApplyRepair() (op operation.Of[none, *Repair]) {
 	op.Spec = declare(spec{
-		Route:   "POST /v1/repair",
-		Needs:   operation.Admin,
-		Slow:    true,
-		Summary: "Give the partitions that have lost their quorum new groups. Acknowledged writes may be lost.",
+		Route:    "POST /v1/repair",
+		Needs:    operation.Admin,
+		Destroys: true,
+		Slow:     true,
+		Summary:  "Give the partitions that have lost their quorum new groups. Acknowledged writes may be lost.",
 		Parameters: []parameter{
 			lostParam, emptyParam, otherClusterParam, copyGroupParam, copyNodeParam,
 			{Name: "confirm_stopped", Type: operation.Flag, Required: true, Description: "The lost nodes are stopped."},
@@ -100,6 +112,7 @@ func (operations) DeleteSetAside() (op operation.Of[none, *Repair]) {
 	op.Spec = declare(spec{
 		Route:      "DELETE /v1/repair/set-aside",
 		Needs:      operation.Admin,
+		Destroys:   true,
 		Slow:       true,
 		Summary:    "Delete the copies that repairs have set aside.",
 		Parameters: []parameter{lostParam},
@@ -122,11 +135,12 @@ func (operations) GetWipe() (op operation.Of[none, *WipeStatus]) {
 
 func (operations) BeginWipe() (op operation.Of[none, *WipeStatus]) {
 	op.Spec = declare(spec{
-		Route:   "POST /v1/wipe",
-		Needs:   operation.Admin,
-		Summary: "Remove erased data from the files of all nodes now.",
-		Answer:  "The wipe has begun. It is over once the field finished of GET /v1/wipe reaches the field begun of this answer.",
-		Errors:  []int{409, 504},
+		Route:    "POST /v1/wipe",
+		Needs:    operation.Admin,
+		Destroys: true,
+		Summary:  "Remove erased data from the files of all nodes now.",
+		Answer:   "The wipe has begun. It is over once the field finished of GET /v1/wipe reaches the field begun of this answer.",
+		Errors:   []int{409, 504},
 	})
 	return op
 }

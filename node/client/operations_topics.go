@@ -46,6 +46,7 @@ func (operations) UpdateTopic() (op operation.Of[*UpdateTopic, none]) {
 	op.Spec = declare(spec{
 		Route:       "PATCH /v1/topics/{name}",
 		Needs:       operation.Admin,
+		Destroys:    true,
 		Summary:     "Change the settings of a topic.",
 		Description: "Absent settings stay. After a change of the factor, moves add or remove replicas.",
 		Parameters:  []parameter{topicParam},
@@ -59,6 +60,7 @@ func (operations) DeleteTopic() (op operation.Of[none, none]) {
 	op.Spec = declare(spec{
 		Route:       "DELETE /v1/topics/{name}",
 		Needs:       operation.Admin,
+		Destroys:    true,
 		Summary:     "Delete a topic and its partitions.",
 		Description: "The request is invalid if the topic has the setting log.protected=true.",
 		Parameters:  []parameter{topicParam},
@@ -92,6 +94,7 @@ func (operations) TrackTopic() (op operation.Of[*adminwire.TrackTopic, none]) {
 	op.Spec = declare(spec{
 		Route:       "POST /v1/topics/{name}/track",
 		Needs:       operation.Admin,
+		Destroys:    true,
 		Summary:     "Turn an untracked topic into a tracked one.",
 		Description: "It can't be undone. The other replicas of each partition copy from its source, and lose whatever that node lacks.",
 		Parameters:  []parameter{topicParam},
@@ -157,6 +160,7 @@ func (operations) ElectLeader() (op operation.Of[*ElectLeader, none]) {
 	op.Spec = declare(spec{
 		Route:       "POST /v1/topics/{name}/partitions/{partition}/leader",
 		Needs:       operation.Admin,
+		Destroys:    true,
 		Summary:     "Choose the leader of a partition.",
 		Description: "The answer comes before the present leader has handed over.",
 		Parameters:  []parameter{topicParam, partitionParam},

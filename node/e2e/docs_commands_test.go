@@ -339,9 +339,9 @@ rivven-node kinds call cart eu-1 Set '"a mistake"'
 @ operate/backup.md backup extract
 intact
 
-rivven-node backup save cluster.backup
+rivven-node backup save cluster.backup --unencrypted
 lose_nodes
-rivven-node backup save monday.backup --partial
+rivven-node backup save monday.backup --partial --unencrypted
 @ operate/recovery.md repair plan --lost
 intact
 start 4 5

@@ -60,7 +60,7 @@ func TestLogsComeBack(t *testing.T) {
 	o.startRestored(saved)
 
 	saved = o.destroyUnderLoad(func() { o.command(first, "backup", "save", "monday.backup", "--compress") })
-	o.follow("--without-logs")
+	o.follow("--without-logs", "monday.backup", "monday.backup --identity backup.key")
 	o.startRestored(saved)
 
 	o.undoDeletion()

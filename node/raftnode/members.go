@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/internal/destructive"
 )
 
 const (
@@ -68,7 +70,9 @@ func (n *Node) Promote(ctx context.Context, node uint64) error {
 // Remove takes a node out of the group, whether it runs or not. If it leads, it first hands the leadership over. The node
 // stays out until it is started with an empty data directory. The last voter can't be removed. Remove works on every node,
 // and its errors are those of [Node.Promote].
-func (n *Node) Remove(ctx context.Context, node uint64) error {
+func (n *Node) Remove(ctx context.Context, node uint64) (err error) {
+	line := destructive.Line{Operation: "raftnode.Node.Remove", Target: strconv.FormatUint(node, 10)}
+	defer func() { destructive.LogCall(ctx, n.node.System.ActorSystem, line, err) }()
 	return n.withMembers(ctx, func(status *consensus.Status) error {
 		replicas, err := replicasOf(status, node)
 		if err != nil {

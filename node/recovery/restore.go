@@ -52,7 +52,7 @@ func restore(ctx context.Context, t Target, from restorable) (cluster *NewCluste
 			added = append(added, path)
 		}
 	}
-	if err := os.MkdirAll(t.DataDir, 0o750); err != nil {
+	if err := os.MkdirAll(t.DataDir, 0o700); err != nil {
 		return nil, fmt.Errorf("make the data directory: %w", err)
 	}
 	lock, err := logstore.LockDirectory(t.DataDir)

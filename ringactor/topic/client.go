@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
+	"fmt"
 	"slices"
 
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/destructive"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/topicview"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -191,7 +193,9 @@ func (c *Client) Update(ctx context.Context, name string, u Update) error {
 	if u.Settings != nil {
 		u.Settings.addTo(command)
 	}
-	return c.write(ctx, name, command)
+	err := c.write(ctx, name, command)
+	destructive.LogCall(ctx, c.system, destructive.Line{Operation: "topic.Client.Update", Target: name}, err)
+	return err
 }
 
 // Reassign moves a partition to the given nodes, as many as the replication factor. It also pins the partition
@@ -220,7 +224,12 @@ type Election struct {
 
 // Elect asks for another leader. The present one resigns first.
 func (c *Client) Elect(ctx context.Context, name string, partition uint32, e Election) error {
-	return c.write(ctx, name, &metadata.ElectLeader{Topic: name, Partition: partition, NodeId: e.Node, AcceptLoss: e.AcceptLoss})
+	err := c.write(ctx, name, &metadata.ElectLeader{Topic: name, Partition: partition, NodeId: e.Node, AcceptLoss: e.AcceptLoss})
+	if e.AcceptLoss {
+		line := destructive.Line{Operation: "topic.Client.Elect", Target: fmt.Sprintf("%s/%d", name, partition)}
+		destructive.LogCall(ctx, c.system, line, err)
+	}
+	return err
 }
 
 // Track turns an untracked topic into a tracked one, which can't be undone. For each partition in order,
@@ -230,7 +239,9 @@ func (c *Client) Track(ctx context.Context, name string, sources []uint64) error
 	if err := checkRange("the number of nodes with a partition's data", len(sources), 1, metadata.MaxPartitions); err != nil {
 		return err
 	}
-	return c.write(ctx, name, &metadata.TrackTopic{Topic: name, Sources: slices.Clone(sources)})
+	err := c.write(ctx, name, &metadata.TrackTopic{Topic: name, Sources: slices.Clone(sources)})
+	destructive.LogCall(ctx, c.system, destructive.Line{Operation: "topic.Client.Track", Target: name}, err)
+	return err
 }
 
 // Delete deletes a topic. The replicas of a tracked topic receive [Drop], also on nodes that return later.
@@ -239,5 +250,7 @@ func (c *Client) Delete(ctx context.Context, name string) error {
 	if err := checkName(name); err != nil {
 		return err
 	}
-	return c.control(ctx, &partition.DeleteTopic{Name: name})
+	err := c.control(ctx, &partition.DeleteTopic{Name: name})
+	destructive.LogCall(ctx, c.system, destructive.Line{Operation: "topic.Client.Delete", Target: name}, err)
+	return err
 }

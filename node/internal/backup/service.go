@@ -95,6 +95,8 @@ func (s *service) Receive(ctx actor.Context) {
 			return
 		}
 		ctx.Forward(s.scheduler)
+	case *GetKeys:
+		s.answerKeys(ctx)
 	case order:
 		s.noteOrder(ctx, m)
 	case *Next:

@@ -34,6 +34,8 @@ type Spec struct {
 	Scoped bool
 	// Probe marks the health checks and the metrics, which a node without tokens serves to every user of its machine.
 	Probe bool
+	// Destroys marks an operation that can delete data, lose it or skip it. The node logs each request with its sender.
+	Destroys bool
 	// Parameters lists all parameters. The server refuses any others in the query.
 	Parameters []Parameter
 

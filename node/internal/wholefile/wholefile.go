@@ -80,16 +80,16 @@ func Create(path string, write func(*os.File) error) error {
 	return syncParent(path)
 }
 
-// MakeDir creates a directory and its missing parents durably.
+// MakeDir creates a directory and its missing parents durably, for their owner alone.
 func MakeDir(dir string) error {
 	dir = filepath.Clean(dir)
 	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) || filepath.Dir(dir) == dir {
-		return os.MkdirAll(dir, 0o750) // it reports what is no directory
+		return os.MkdirAll(dir, 0o700) // it reports what is no directory
 	}
 	if err := MakeDir(filepath.Dir(dir)); err != nil {
 		return err
 	}
-	if err := os.MkdirAll(dir, 0o750); err != nil {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
 	return syncParent(dir)

@@ -27,11 +27,21 @@ type directFile interface {
 	io.Closer
 }
 
-// OpenFile opens the file of a journal for [Open].
+// A journal contains the commands of users, so only its owner may read it.
+const (
+	fileMode      = 0o600
+	othersMayRead = 0o044
+)
+
+// OpenFile opens the file of a journal for [Open], and takes away the rights of other users.
 func OpenFile(path string) (File, error) {
 	f, err := os.OpenFile(path, os.O_RDWR, 0) //nolint:gosec // the path is the owner's
 	if err != nil {
 		return nil, err
+	}
+	// Older releases have left the journal readable by all. Some file systems have no modes, and refuse this.
+	if info, err := f.Stat(); err == nil && info.Mode().Perm()&othersMayRead != 0 {
+		_ = f.Chmod(fileMode)
 	}
 	return &osFile{File: f, direct: openDirect(path)}, nil
 }
@@ -70,7 +80,7 @@ func alignedBuffer(size int) []byte {
 // CreateFile replaces a file by an empty journal for about size bytes of frames, and syncs it. The owner makes the name durable. If it fails,
 // for example because the disk is full, the file is removed.
 func CreateFile(path string, size int64) (err error) {
-	f, err := os.Create(path) //nolint:gosec // the path is the owner's
+	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, fileMode) //nolint:gosec // the path is the owner's
 	if err != nil {
 		return err
 	}

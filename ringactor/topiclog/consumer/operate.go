@@ -14,6 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/inspection"
 	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/internal/destructive"
 	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/topicview"
@@ -176,7 +177,11 @@ func Reset(ctx context.Context, n ringactor.Node, name string, to Target) (*insp
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("%w: some cursors may have moved: %s", ringactor.ErrUnknownOutcome, err.Error())
+		err = fmt.Errorf("%w: some cursors may have moved: %s", ringactor.ErrUnknownOutcome, err.Error())
+	}
+	destructive.LogCall(ctx, n.System(), destructive.Line{Operation: "consumer.Reset", Target: name}, err)
+	if err != nil {
+		return nil, err
 	}
 	return &inspection.ConsumerReset{Moves: moves}, nil
 }

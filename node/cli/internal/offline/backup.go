@@ -37,13 +37,14 @@ func (a program) backup() *cobra.Command {
 func (a program) backupSave() *cobra.Command {
 	var o command.Connection
 	var timeout time.Duration
-	var partial, quiet, compress bool
+	var partial, quiet, compress, unencrypted bool
 	var encryptTo []string
 	c := &cobra.Command{
 		Use: "save FILE", Short: "Save the state of the whole cluster, with all that was acknowledged before", Args: cobra.ExactArgs(1),
 		Long: `Save the state of all Raft groups of the cluster to FILE, which must not exist. Any node
 collects them from the others. The backup contains every write that was acknowledged before
-the command started. FILE appears once the backup is complete and verified.
+the command started. FILE appears once the backup is complete and verified. If the cluster
+has the setting backup.encrypt_to, FILE is encrypted for those keys.
 
 The logs of all topics follow the groups, except for those with log.backup=false. If a group or
 a log can't be read, the command fails and names it. With --partial it saves the others.`,
@@ -51,6 +52,14 @@ a log can't be read, the command fails and names it. With --partial it saves the
 			recipients, err := packing.ParseRecipients(encryptTo)
 			if err != nil {
 				return command.Usage("--encrypt-to: %w", err)
+			}
+			switch {
+			case unencrypted && len(encryptTo) > 0:
+				return command.Usage("--unencrypted and --encrypt-to contradict each other")
+			case !unencrypted && len(encryptTo) == 0:
+				if recipients, err = clusterRecipients(ctx, c); err != nil {
+					return err
+				}
 			}
 			pack := func(w io.Writer) (io.WriteCloser, error) { return recipients.Writer(w, compress) }
 			ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -65,14 +74,20 @@ a log can't be read, the command fails and names it. With --partial it saves the
 			if err != nil {
 				return err
 			}
-			return a.Print(summary, func(b *bytes.Buffer) { a.backupTable(b, summary) })
+			return a.Print(summary, func(b *bytes.Buffer) {
+				a.backupTable(b, summary)
+				if len(recipients) > 0 {
+					b.WriteString("the file is encrypted: to read it, name a private key with --identity\n")
+				}
+			})
 		}),
 	}
 	o.Flags(c)
 	c.Flags().DurationVar(&timeout, "backup-timeout", time.Hour, "how long all of it may take")
 	c.Flags().BoolVar(&partial, "partial", false, "save the backup even if groups or logs are missing")
 	c.Flags().BoolVar(&compress, "compress", false, "compress FILE with Zstandard")
-	c.Flags().StringArrayVar(&encryptTo, "encrypt-to", nil, "encrypt FILE for this public key; can be repeated")
+	c.Flags().StringArrayVar(&encryptTo, "encrypt-to", nil, "encrypt FILE for this public key instead of the\ncluster's; can be repeated")
+	c.Flags().BoolVar(&unencrypted, "unencrypted", false, "write plain text although the cluster encrypts")
 	c.Flags().BoolVar(&quiet, "no-progress", false, "neither ask for the progress nor print it")
 	return c
 }

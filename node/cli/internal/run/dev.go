@@ -256,10 +256,11 @@ func (a program) devLogger(c *cluster, cfg node.Config) (*nodeLog, error) {
 		log.Logger = log.With(zap.Uint64("node_id", cfg.ID))
 		return log, nil
 	}
-	f, err := os.OpenFile(filepath.Join(cfg.DataDir, "node.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o640)
+	f, err := os.OpenFile(filepath.Join(cfg.DataDir, "node.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("open a log file: %w", err)
 	}
+	_ = f.Chmod(0o600) // older releases have let the group read it; some file systems have no modes
 	c.logs = append(c.logs, f)
 	var shown []zapcore.Core
 	if !a.app.empty() { // the demo's table would be written over

@@ -35,7 +35,7 @@ func (c *cluster) compareProgram() error {
 		c.notify("warning: the program isn't compared with the last one, because %s can't be read: %s", devProgramFile, command.Escape(err.Error()))
 	}
 	c.printFindings("compared with the program that last used this directory:", c.changes.Programs())
-	if err := wholefile.Replace(wholefile.File{Path: file, Data: schema.Encode(c.changes.Next), Mode: 0o640}); err != nil {
+	if err := wholefile.Replace(wholefile.File{Path: file, Data: schema.Encode(c.changes.Next), Mode: 0o600}); err != nil {
 		return fmt.Errorf("keep the description of the program: %w", err)
 	}
 	return nil

@@ -48,7 +48,7 @@ func devPorts(file string, nodes int) ([]nodePorts, error) {
 	if b, err = json.MarshalIndent(ports, "", "  "); err != nil {
 		return nil, err
 	}
-	if err := wholefile.Replace(wholefile.File{Path: file, Data: b, Mode: 0o640}); err != nil {
+	if err := wholefile.Replace(wholefile.File{Path: file, Data: b, Mode: 0o600}); err != nil {
 		return nil, fmt.Errorf("keep the ports: %w", err)
 	}
 	return ports, nil

@@ -2,12 +2,15 @@ package wire
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
+	"github.com/hupe1980/rivven-cluster/internal/destructive"
 	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/kafka/internal/errcode"
 	"github.com/hupe1980/rivven-cluster/node/kafka/internal/meters"
@@ -64,11 +67,31 @@ func (c *Call) Forbid(code *kerr.Error, name string) error {
 	return err
 }
 
+// maxLoggedDetail limits what a client can write into the log with the settings of one topic.
+const maxLoggedDetail = 1 << 10
+
+// destructiveRequests can delete records or offsets. A change of settings can shorten a retention.
+var destructiveRequests = []kmsg.Key{
+	kmsg.DeleteTopics, kmsg.DeleteRecords, kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs,
+	kmsg.DeleteGroups, kmsg.OffsetDelete, kmsg.WriteTxnMarkers,
+}
+
 // Audit records a change to a topic or a group, with the code that the client gets. detail may be empty.
+// A destructive change also goes into the node's log.
 func (c *Call) Audit(name string, code int16, detail string) {
 	record := c.conn.auditRecord(c.Principal, c.auditPath(name), code)
 	record.Detail = detail
 	c.server.Audit.Write(record)
+	if slices.Contains(destructiveRequests, c.route.Key) {
+		destructive.Line{
+			Operation: c.route.Key.Name(),
+			Target:    fmt.Sprintf("%.*s", maxNameBytes, name),
+			Detail:    fmt.Sprintf("%.*s", maxLoggedDetail, detail),
+			By:        destructive.Client(c.Principal.Name, c.conn.localUser.Name),
+			Client:    c.conn.remote,
+			Result:    record.Result,
+		}.Write(c.server.Log)
+	}
 }
 
 func (c *Call) auditPath(name string) string {

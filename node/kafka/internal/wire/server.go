@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/kafka/internal/budget"
@@ -32,6 +34,7 @@ type Config struct {
 	// Tokens is nil if clients don't have to sign in. Audit may be nil.
 	Tokens  *access.Tokens
 	Audit   *access.Audit
+	Log     *zap.Logger
 	Metrics actors.Metrics
 	Meters  *meters.Meters
 	clock.Clock

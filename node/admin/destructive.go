@@ -1,0 +1,75 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+	"strings"
+
+	"github.com/hupe1980/rivven-cluster/internal/destructive"
+	"github.com/hupe1980/rivven-cluster/node/access"
+	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
+)
+
+// targetWildcards are the parts of a path that a line in the log names. Keys are not among them.
+var targetWildcards = []string{"name", "partition", "index", "consumer", "group", "node"}
+
+// harmlessKey is the key of a *bool in the context of a request whose route may destroy something.
+type harmlessKey struct{}
+
+// noteHarmless says that a request to such a route destroys nothing, for example because it is a dry run.
+func noteHarmless(r *http.Request) {
+	if isHarmless, ok := r.Context().Value(harmlessKey{}).(*bool); ok {
+		*isHarmless = true
+	}
+}
+
+// logged serves a route that may destroy something, and then says in the log who has asked for it.
+func (s *Server) logged(in route) func(http.ResponseWriter, *http.Request) error {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		var target []string
+		for _, wildcard := range targetWildcards {
+			if value := r.PathValue(wildcard); value != "" {
+				target = append(target, value[:min(len(value), maxTargetBytes)])
+			}
+		}
+		line := destructive.Line{Operation: in.Route, Target: strings.Join(target, "/"), By: s.senderOf(r), Client: r.RemoteAddr}
+		isHarmless := false
+		ctx := context.WithValue(destructive.LoggedByServer(r.Context()), harmlessKey{}, &isHarmless)
+		err := in.serve(w, r.WithContext(ctx))
+		if !isHarmless {
+			line.Result = resultOf(err)
+			line.Write(s.log)
+		}
+		return err
+	}
+}
+
+// maxTargetBytes is more than any valid name has.
+const maxTargetBytes = 512
+
+// logPrefixDeletion logs a transaction that deletes all keys with a prefix. Other writes are an app's daily work.
+func (s *Server) logPrefixDeletion(r *http.Request, err error) {
+	destructive.Line{
+		Operation: api.ApplyTxn().Spec.Route,
+		Detail:    "delete_prefix",
+		By:        s.senderOf(r),
+		Client:    r.RemoteAddr,
+		Result:    resultOf(err),
+	}.Write(s.log)
+}
+
+func (s *Server) senderOf(r *http.Request) string {
+	if s.cfg.Tokens != nil {
+		principal, _ := s.identify(r, need{role: access.Admin}) // it names a token that has another role, too
+		return destructive.Client(principal.Name, "")
+	}
+	user, _ := localUserOf(r) // the guard has admitted it
+	return destructive.Client("", user.Name)
+}
+
+func resultOf(err error) string {
+	if err == nil {
+		return destructive.Succeeded
+	}
+	return string(backend.APIError(err).Code)
+}

@@ -1,0 +1,29 @@
+package offline
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/hupe1980/rivven-cluster/internal/backups/packing"
+	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
+	"github.com/hupe1980/rivven-cluster/node/client"
+)
+
+// clusterRecipients returns the keys for which a cluster encrypts its backups. There are none only if it doesn't encrypt.
+func clusterRecipients(ctx context.Context, c *client.Client) (packing.Recipients, error) {
+	keys, err := c.BackupKeys(ctx)
+	if errors.Is(err, client.CodeNotFound) { // a node that isn't upgraded yet only says whether there are keys
+		var status *client.Status
+		status, err = c.StatusSummary(ctx)
+		keys = &client.BackupKeys{Encrypted: err == nil && status.Backup != nil && status.Backup.Encrypted}
+	}
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("find out whether the cluster encrypts its backups: %w", err)
+	case keys.Encrypted && len(keys.EncryptTo) == 0:
+		return nil, command.Usage("the cluster encrypts its backups, but this node can't name the keys of backup.encrypt_to: " +
+			"ask another node, give a key with --encrypt-to, or save plain text with --unencrypted")
+	}
+	return packing.ParseRecipients(keys.EncryptTo)
+}
