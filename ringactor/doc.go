@@ -76,7 +76,6 @@
 //
 //   - Choose where states live: [Replicas] and [Partitions].
 //   - Choose what is kept: [ExpireAfter], [History], [EventRetention] and [RequestIDRetention].
-//   - Refuse a request id that is used twice: [StrictRequestIDs].
 //   - Log and authorize in one place: [AroundTurns], [AroundActivities] and [WithPrincipal].
 //   - Change stored types: [Migrate], [Removed], [IndexVersion] and [Kind.CheckSchema].
 //
@@ -84,7 +83,8 @@
 //
 // After [ErrUnknownOutcome] a request may have taken effect, and [WithRequestID] makes it safe to
 // repeat. After [ErrRejected] it has taken effect: the key accepted it, deferred the answer, and said no
-// later. After any other error it had no effect. [RefusalReason] tells the caller why a handler said no.
+// later. After [ErrRequestIDReused] an earlier request with its id has taken effect instead. After any other error
+// it had no effect. [RefusalReason] tells the caller why a handler said no.
 //
 // # Protobuf
 //

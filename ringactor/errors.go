@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
@@ -17,6 +19,11 @@ var ErrUnknownOutcome = partition.ErrUnknownOutcome
 // ErrRejected means that the request has taken effect and its answer was deferred, but then the key has
 // called Turn.Reject or was deleted. It also replaces an answer that was erased or is gone. See [RefusalReason].
 var ErrRejected = partition.ErrRejected
+
+// ErrRequestIDReused means that an earlier request with the same [WithRequestID] and another input has taken effect. This
+// one has had none, and returns the earlier one's answer together with the error. If your retries differ from their first
+// attempt, for example by a timestamp, treat it as a success. Otherwise two requests have got the same id.
+var ErrRequestIDReused = partition.ErrRequestIDReused
 
 // ErrRefused means that the handler or the state machine said no. See [RefusalReason].
 var ErrRefused = partition.ErrRefused
@@ -71,3 +78,7 @@ type Failed = partition.Failed
 // RefusalReason returns the reason that was given to [Refuse], or "" if err is no such refusal.
 // err may be wrapped, and may come from a request or from a handler that a test calls.
 func RefusalReason(err error) string { return protocol.RefusalReason(err) }
+
+// FirstReply returns the answer to the earlier request if err is [ErrRequestIDReused], and otherwise nil. It is for actors,
+// which get a [Failed]. [Signature.Result] reads a plain Go value from it.
+func FirstReply(err error) proto.Message { return protocol.FirstReply(err) }

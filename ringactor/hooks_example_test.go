@@ -29,8 +29,8 @@ func ExampleAroundTurns() {
 	// forbidden
 }
 
-func ExampleStrictRequestIDs() {
-	counters := ringactor.Define[int]("counter", ringactor.StrictRequestIDs())
+func ExampleErrRequestIDReused() {
+	counters := ringactor.Define[int]("counter")
 	add := ringactor.Handle(counters, "Add", func(_ *ringactor.Turn, sum *int, n int) (int, error) {
 		*sum += n
 		return *sum, nil
@@ -39,10 +39,10 @@ func ExampleStrictRequestIDs() {
 
 	for _, amount := range []int{5, 5, 7} {
 		sum, err := add.Request(ctx, n, "ann", amount, ringactor.WithRequestID("1"))
-		fmt.Println(sum, errors.Is(err, ringactor.ErrInvalid))
+		fmt.Println(sum, errors.Is(err, ringactor.ErrRequestIDReused))
 	}
 	// Output:
 	// 5 false
 	// 5 false
-	// 0 true
+	// 5 true
 }

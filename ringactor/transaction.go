@@ -1,6 +1,7 @@
 package ringactor
 
 import (
+	"cmp"
 	"context"
 	"reflect"
 
@@ -79,7 +80,8 @@ func Transact(ctx context.Context, n Node, steps ...Step) error {
 }
 
 // TransactWithID is [Transact] with a request id, as [WithRequestID] describes it. Repeat the transaction with the
-// same keys, because one of them keeps the id.
+// same keys, because one of them keeps the id. After [ErrRequestIDReused], the steps have the results of the
+// earlier transaction.
 func TransactWithID(ctx context.Context, n Node, id string, steps ...Step) error {
 	t, err := transactions.Build(steps)
 	if err != nil {
@@ -87,8 +89,8 @@ func TransactWithID(ctx context.Context, n Node, id string, steps ...Step) error
 	}
 	first := t.GetSteps()[0]
 	results, err := Request[*transactions.Results](ctx, n, Kind{Name: first.GetKind()}, first.GetKey(), t, WithRequestID(id))
-	if err != nil {
+	if results == nil {
 		return err
 	}
-	return t.Distribute(results, steps)
+	return cmp.Or(t.Distribute(results, steps), err)
 }

@@ -1,7 +1,6 @@
 package ringactor_test
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"net/http/httptest"
@@ -175,7 +174,7 @@ func TestLevel5StoresNeitherWritersNorInputs(t *testing.T) {
 	harness.SetLevel(ringactor.LocalOf(h), 5)
 	wantError(t, onlyError(old.remind.Request(t.Context(), h, "a", 1, ringactor.WithRequestID("1"))), nil, "")
 	harness.SetLevel(ringactor.LocalOf(h), 6)
-	ringactor.Deploy(h, newTillApp(sumAsAmount{}, ringactor.StrictRequestIDs()).tills.Kind)
+	ringactor.Deploy(h, newTillApp(sumAsAmount{}).tills.Kind)
 	wantError(t, onlyError(old.remind.Request(t.Context(), h, "a", 2, ringactor.WithRequestID("1"))), nil, "")
 	h.Advance(time.Hour)
 	wantBooked(t, h, old.tills, 0)
@@ -195,31 +194,4 @@ type loggingT struct {
 
 func (t *loggingT) Logf(format string, args ...any) {
 	t.lines = append(t.lines, fmt.Sprintf(format, args...))
-}
-
-func TestARequestIDBelongsToOneInput(t *testing.T) {
-	for want, options := range map[error][]ringactor.KindOption{nil: nil, ringactor.ErrInvalid: {ringactor.StrictRequestIDs()}} {
-		ctx, log, a, newer := t.Context(), &loggingT{T: t}, newTillApp(sumInCents{}, options...), newTillApp(sumWithFee{})
-		h, id := ringactor.NewHarness(log, a.tills.Kind, a.clerks.With(options...)), ringactor.WithRequestID("1")
-		wantError(t, onlyError(a.book.Request(ctx, h, "a", sumInCents{1}, id)), nil, "")
-		wantError(t, onlyError(newer.book.Request(ctx, h, "a", sumWithFee{Cents: 1}, id)), nil, "")
-		if got := postToTill(h, newer.tills.Kind, "Book", `{"Fee": 0, "cents": 1}`, "Idempotency-Key", "1"); got != "200 1" {
-			t.Errorf("the same input in other words: %s", got)
-		}
-		wantError(t, onlyError(a.book.Request(ctx, h, "a", sumInCents{2}, id)), want, "")
-
-		other := a.order.On("a", "call")
-		wantError(t, ringactor.TransactWithID(ctx, h, "2", other, a.book.On("a", sumInCents{3})), nil, "")
-		wantError(t, ringactor.TransactWithID(ctx, h, "2", other, newer.book.On("a", sumWithFee{Cents: 3})), nil, "")
-		wantError(t, ringactor.TransactWithID(ctx, h, "2", other, a.book.On("a", sumInCents{4})), want, "")
-
-		for range 2 {
-			wantError(t, onlyError(a.hold.Request(ctx, h, "b", sumInCents{5}, id)), ringactor.ErrUnknownOutcome, "")
-		}
-		wantError(t, onlyError(a.hold.Request(ctx, h, "b", sumInCents{6}, id)), cmp.Or(want, ringactor.ErrUnknownOutcome), "")
-		wantBooked(t, h, a.tills, 1, 3)
-		if strings.Count(fmt.Sprint(log.lines), "reused with another input") != 3 {
-			t.Errorf("the log is %q", log.lines)
-		}
-	}
 }

@@ -58,7 +58,12 @@ func (o *outsider) request(ctx context.Context, k Kind, key string, message prot
 	call := gateway.CallOf(k.Name, key, message, encoded)
 	call.IsRead = k.settings.Workflow.Is() && k.settings.Workflow.Offer(encoded.MessageName()).IsRead
 	call.ID, call.NeedsID = id, len(id) == 0 && !call.IsRead && !k.Type.IsOrdinary()
-	return o.client.Call(ctx, call)
+	answer, err := o.client.Call(ctx, call)
+	if first := FirstReply(err); first != nil && call.NeedsID {
+		// Only our own attempts have had the random id. Nodes with different programs may have encoded them differently.
+		return first, nil
+	}
+	return answer, err
 }
 
 // checkMachines returns an error if n can't reach state machines.

@@ -15,4 +15,6 @@ const (
 	CodeTooLarge       = Code_CODE_TOO_LARGE
 	CodePanicked       = Code_CODE_PANICKED
 	CodeRejected       = Code_CODE_REJECTED
+
+	CodeRequestIDReused = Code_CODE_REQUEST_ID_REUSED
 )

@@ -7,6 +7,7 @@ import (
 	"reflect"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/sameerror"
@@ -28,6 +29,10 @@ var (
 	ErrPanicked       = errors.New("the handler panicked")
 	ErrRejected       = errors.New("rejected after it was accepted")
 )
+
+// ErrRequestIDReused means that an earlier request with the same id and another input has taken effect, and this one
+// has had none. [Error.FirstReply] has the reply to the earlier one.
+var ErrRequestIDReused = errors.New("an earlier request with this id has taken effect")
 
 // ErrOverBudget means that a request would grow the state while a node with a replica is at its
 // budget. It is a case of [ErrBusy], so the request had no effect. Reads and deletes still work.
@@ -60,6 +65,8 @@ var sentinels = map[Code]error{
 	CodeTooLarge:       ErrTooLarge,
 	CodePanicked:       ErrPanicked,
 	CodeRejected:       ErrRejected,
+
+	CodeRequestIDReused: ErrRequestIDReused,
 }
 
 // Error is a [Failed] answer as an error.
@@ -68,6 +75,8 @@ type Error struct {
 	Message string
 	Leader  uint64 // id of the node that leads the metadata group, 0 where it is unknown
 	Reason  string // given by the application where Code is CodeRefused or CodeRejected
+	// FirstReply is set where Code is CodeRequestIDReused. ringactor.FirstReply decodes it.
+	FirstReply *anypb.Any
 }
 
 func (e *Error) Error() string { return e.Message }
@@ -91,7 +100,7 @@ func (e *Error) Is(target error) bool {
 
 // AsError returns the failure as an *[Error].
 func (f *Failed) AsError() error {
-	return &Error{Code: f.GetCode(), Message: f.GetMessage(), Leader: f.GetLeader(), Reason: f.GetReason()}
+	return &Error{Code: f.GetCode(), Message: f.GetMessage(), Leader: f.GetLeader(), Reason: f.GetReason(), FirstReply: f.GetFirstReply()}
 }
 
 // Reply unwraps what an ask of the partition manager returned: Reply[*TopicCreated] after CreateTopic, Reply[*Topics] after ListTopics. A [Failed] becomes an [*Error], and the

@@ -9,6 +9,7 @@ package partition
 import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	anypb "google.golang.org/protobuf/types/known/anypb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -47,6 +48,8 @@ const (
 	Code_CODE_PANICKED Code = 11
 	// The request took effect and its answer was deferred, but then the key has rejected it, or was deleted.
 	Code_CODE_REJECTED Code = 12
+	// An earlier request with the same id and another input has taken effect. This one had none.
+	Code_CODE_REQUEST_ID_REUSED Code = 13
 )
 
 // Enum value maps for Code.
@@ -65,21 +68,23 @@ var (
 		10: "CODE_TOO_LARGE",
 		11: "CODE_PANICKED",
 		12: "CODE_REJECTED",
+		13: "CODE_REQUEST_ID_REUSED",
 	}
 	Code_value = map[string]int32{
-		"CODE_UNSPECIFIED":      0,
-		"CODE_NO_LEADER":        1,
-		"CODE_INVALID":          2,
-		"CODE_ALREADY_EXISTS":   3,
-		"CODE_NOT_FOUND":        4,
-		"CODE_NOT_ENOUGH_NODES": 5,
-		"CODE_UNKNOWN_OUTCOME":  6,
-		"CODE_BUSY":             7,
-		"CODE_UNAVAILABLE":      8,
-		"CODE_REFUSED":          9,
-		"CODE_TOO_LARGE":        10,
-		"CODE_PANICKED":         11,
-		"CODE_REJECTED":         12,
+		"CODE_UNSPECIFIED":       0,
+		"CODE_NO_LEADER":         1,
+		"CODE_INVALID":           2,
+		"CODE_ALREADY_EXISTS":    3,
+		"CODE_NOT_FOUND":         4,
+		"CODE_NOT_ENOUGH_NODES":  5,
+		"CODE_UNKNOWN_OUTCOME":   6,
+		"CODE_BUSY":              7,
+		"CODE_UNAVAILABLE":       8,
+		"CODE_REFUSED":           9,
+		"CODE_TOO_LARGE":         10,
+		"CODE_PANICKED":          11,
+		"CODE_REJECTED":          12,
+		"CODE_REQUEST_ID_REUSED": 13,
 	}
 )
 
@@ -1480,7 +1485,9 @@ type Failed struct {
 	Message string                 `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
 	Leader  uint64                 `protobuf:"varint,3,opt,name=leader,proto3" json:"leader,omitempty"`
 	// The reason that the application gave, where code is CODE_REFUSED.
-	Reason        string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	Reason string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	// The reply to the earlier request, where code is CODE_REQUEST_ID_REUSED. The caller's router adds it, so it is never stored.
+	FirstReply    *anypb.Any `protobuf:"bytes,5,opt,name=first_reply,json=firstReply,proto3" json:"first_reply,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1543,11 +1550,18 @@ func (x *Failed) GetReason() string {
 	return ""
 }
 
+func (x *Failed) GetFirstReply() *anypb.Any {
+	if x != nil {
+		return x.FirstReply
+	}
+	return nil
+}
+
 var File_actors_partition_partition_proto protoreflect.FileDescriptor
 
 const file_actors_partition_partition_proto_rawDesc = "" +
 	"\n" +
-	" actors/partition/partition.proto\x12\x13rivven.partition.v1\"\xbb\x01\n" +
+	" actors/partition/partition.proto\x12\x13rivven.partition.v1\x1a\x19google/protobuf/any.proto\"\xbb\x01\n" +
 	"\tPartition\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\x04R\x06leader\x12!\n" +
@@ -1655,12 +1669,14 @@ const file_actors_partition_partition_proto_rawDesc = "" +
 	"\x05after\x18\x05 \x03(\x04R\x05after\x12\x16\n" +
 	"\x06reason\x18\x06 \x01(\tR\x06reason\x12\x14\n" +
 	"\x05bytes\x18\a \x01(\x03R\x05bytes\x12#\n" +
-	"\rmissing_bytes\x18\b \x01(\x03R\fmissingBytes\"\x81\x01\n" +
+	"\rmissing_bytes\x18\b \x01(\x03R\fmissingBytes\"\xb8\x01\n" +
 	"\x06Failed\x12-\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x19.rivven.partition.v1.CodeR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x16\n" +
 	"\x06leader\x18\x03 \x01(\x04R\x06leader\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason*\x95\x02\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\x125\n" +
+	"\vfirst_reply\x18\x05 \x01(\v2\x14.google.protobuf.AnyR\n" +
+	"firstReply*\xb1\x02\n" +
 	"\x04Code\x12\x14\n" +
 	"\x10CODE_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eCODE_NO_LEADER\x10\x01\x12\x10\n" +
@@ -1675,7 +1691,8 @@ const file_actors_partition_partition_proto_rawDesc = "" +
 	"\x0eCODE_TOO_LARGE\x10\n" +
 	"\x12\x11\n" +
 	"\rCODE_PANICKED\x10\v\x12\x11\n" +
-	"\rCODE_REJECTED\x10\fB5Z3github.com/hupe1980/rivven-cluster/actors/partitionb\x06proto3"
+	"\rCODE_REJECTED\x10\f\x12\x1a\n" +
+	"\x16CODE_REQUEST_ID_REUSED\x10\rB5Z3github.com/hupe1980/rivven-cluster/actors/partitionb\x06proto3"
 
 var (
 	file_actors_partition_partition_proto_rawDescOnce sync.Once
@@ -1714,6 +1731,7 @@ var file_actors_partition_partition_proto_goTypes = []any{
 	(*Split)(nil),          // 19: rivven.partition.v1.Split
 	(*ReplicaMove)(nil),    // 20: rivven.partition.v1.ReplicaMove
 	(*Failed)(nil),         // 21: rivven.partition.v1.Failed
+	(*anypb.Any)(nil),      // 22: google.protobuf.Any
 }
 var file_actors_partition_partition_proto_depIdxs = []int32{
 	1,  // 0: rivven.partition.v1.Topic.partitions:type_name -> rivven.partition.v1.Partition
@@ -1727,11 +1745,12 @@ var file_actors_partition_partition_proto_depIdxs = []int32{
 	19, // 8: rivven.partition.v1.Plan.splits:type_name -> rivven.partition.v1.Split
 	20, // 9: rivven.partition.v1.Plan.waiting:type_name -> rivven.partition.v1.ReplicaMove
 	0,  // 10: rivven.partition.v1.Failed.code:type_name -> rivven.partition.v1.Code
-	11, // [11:11] is the sub-list for method output_type
-	11, // [11:11] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	22, // 11: rivven.partition.v1.Failed.first_reply:type_name -> google.protobuf.Any
+	12, // [12:12] is the sub-list for method output_type
+	12, // [12:12] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_actors_partition_partition_proto_init() }

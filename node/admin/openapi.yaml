@@ -4125,6 +4125,7 @@ components:
           - unsupported_media_type
           - limit_exceeded
           - not_enough_nodes
+          - request_id_reused
           - rejected
           - internal
           - panicked
@@ -4146,6 +4147,7 @@ components:
           type: array
           description: Of /readyz?verbose.
         diagnosis: {$ref: '#/components/schemas/Diagnosis', description: 'Of /readyz?verbose.'}
+        reply: {description: '`reply` is set with the code request_id_reused. It is the answer to the first request with the id.'}
       type: object
       required: [code, message]
       description: Error is a failed request, reported by the server or by the client itself. Its JSON is the body of every unsuccessful answer.

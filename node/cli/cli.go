@@ -141,6 +141,9 @@ a local time such as "2026-12-24 18:00:00", or the start of a day in UTC, such a
 func (a *invocation) report(err error) {
 	if a.Output != command.FormatJSON {
 		_, _ = fmt.Fprintf(a.Err, "error: %v\n", err) // there is no other place to report it
+		if failure, ok := errors.AsType[*client.Error](err); ok && failure.Reply != nil {
+			_, _ = fmt.Fprintf(a.Err, "the reply to the first request was: %s\n", failure.Reply)
+		}
 		return
 	}
 	failure := client.Error{Code: "failed", Message: err.Error()}
@@ -174,7 +177,8 @@ func exitCode(err error) int {
 		return ExitUsage
 	case client.CodeNotFound, client.CodeLeaseEnded:
 		return ExitNotFound
-	case client.CodeAlreadyExists, client.CodeRevisionMismatch, client.CodeRefused, client.CodeConditionFailed, client.CodeLocked:
+	case client.CodeAlreadyExists, client.CodeRevisionMismatch, client.CodeRefused, client.CodeConditionFailed, client.CodeLocked,
+		client.CodeRequestIDReused:
 		return ExitConflict
 	case client.CodeUnknownOutcome:
 		return ExitUnknownOutcome

@@ -230,3 +230,23 @@ func TestDeployCheckAcceptsAPatchThatIsSwitchedOff(t *testing.T) {
 		return b.command(newEditedShop("patch off").kinds, "deploy check", 0, "0 errors, 0 warnings")
 	})
 }
+
+func TestACommandPrintsTheFirstReplyToAReusedID(t *testing.T) {
+	accounts := ringactor.Define[int]("account", ringactor.Replicas(1))
+	ringactor.Handle(accounts, "Deposit", func(_ *ringactor.Turn, balance *int, cents int) (int, error) {
+		*balance += cents
+		return *balance, nil
+	}).Expose()
+	b := newWorkbench(t)
+	b.deploy(accounts.Kind)
+	const deposit = "kinds call account ann Deposit --request-id 1 "
+	b.until(func() error { return b.command(nil, deposit+"5", 0, "^5") })
+	for flags, want := range map[string]string{
+		"":         "has taken effect.*the reply to the first request was: 5",
+		" -o json": `"code":"request_id_reused".*"reply":5`,
+	} {
+		if err := b.command(nil, deposit+"900"+flags, cli.ExitConflict, want); err != nil {
+			t.Error(err)
+		}
+	}
+}

@@ -136,8 +136,8 @@ func TestCommandsSayWhatHasBecomeOfARun(t *testing.T) {
 		expect("runs cancel trip stubborn", 0, "is asked to end", "goes on", "runs kill trip ID")
 		expect("runs cancel trip stubborn", 0, "had already been asked", "goes on")
 		expect("runs list trip --phase running", 0, "asked to end", "unread signals")
-		expect("runs show trip stubborn", 0, "Wave (1)", "goes on", "reused an existing run", `succeeded later: "booked"`)
-		expect("runs show trip stubborn -o json", 0, `"cancelled": true`, `"Wave": 1`, `"reused": true`, `"late_result"`, `"notes"`)
+		expect("runs show trip stubborn", 0, "Wave (1)", "goes on", "exists already", `succeeded later: "booked"`)
+		expect("runs show trip stubborn -o json", 0, `"cancelled": true`, `"Wave": 1`, `"child_exists"`, `"late_result"`, `"notes"`)
 		expect("runs kill trip stubborn", 0, "has ended", "Wave (1)")
 	})
 	t.Run("ended", func(t *testing.T) {

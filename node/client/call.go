@@ -31,7 +31,8 @@ type Call struct {
 	// Body is the message as protobuf JSON. If it is empty, no field is set.
 	Body json.RawMessage
 	// RequestID makes a call to a durable kind safe to repeat: for as long as the kind keeps ids, a call
-	// with the same one gets the first reply. It has at most 64 bytes, and no control characters.
+	// with the same one gets the first reply, with CodeRequestIDReused if its Body differs.
+	// It has at most 64 bytes, and no control characters.
 	RequestID string
 	// Wait is how long to wait for a reply that the key has deferred, rounded up to seconds. Until then
 	// the client also keeps trying while no node is available. With 0 it asks each node once, and a node
@@ -60,7 +61,8 @@ const (
 //
 // A handler's error is CodeRefused, and one that comes after it has deferred its reply is CodeRejected.
 // Both have the handler's [Error.Reason]. The call may have taken effect after CodeUnknownOutcome and
-// CodeInternal, and it has after CodeRejected.
+// CodeInternal, and it has after CodeRejected. CodeRequestIDReused comes together with the reply to the
+// earlier call, which has taken effect instead.
 func (c *Client) Call(ctx context.Context, m Call) (json.RawMessage, error) {
 	if err := m.check(); err != nil {
 		return nil, err
@@ -85,6 +87,9 @@ func (c *Client) post(ctx context.Context, target call, m Call) (json.RawMessage
 			c.settle(first, node)
 			c.retries.Succeeded()
 			return reply, nil
+		}
+		if failure.Code == CodeRequestIDReused {
+			return failure.Reply, failure
 		}
 		reported = outcomeAfter(reported, failure)
 		if !m.goesOnAfter(failure) || ctx.Err() != nil || m.Wait > 0 && !time.Now().Before(end) {
@@ -155,6 +160,8 @@ func (m Call) goesOnAfter(failure *Error) bool {
 func outcomeAfter(earlier, failure *Error) *Error {
 	switch {
 	case earlier == nil, failure.Code == CodeRejected, failure.Code == CodeInternal, failure.Code == CodeUnknownOutcome:
+		return failure
+	case failure.Code == CodeRequestIDReused: // the key refuses the earlier attempt in the same way
 		return failure
 	case earlier.Code == CodeUnknownOutcome && !failure.Code.isTemporary(): // a refusal isn't stored, so the earlier attempt may still succeed
 		unknown := *earlier

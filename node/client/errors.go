@@ -1,6 +1,7 @@
 package client
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -30,6 +31,7 @@ const (
 	CodeMediaType        Code = "unsupported_media_type" // 415: the body is not application/json
 	CodeLimitExceeded    Code = "limit_exceeded"         // 422: a limit of the cluster's metadata would be exceeded
 	CodeNotEnoughNodes   Code = "not_enough_nodes"       // 422: the replication factor is higher than the number of eligible nodes
+	CodeRequestIDReused  Code = "request_id_reused"      // 422: an earlier request with the same id and another body has taken effect; this one had none
 	CodeRejected         Code = "rejected"               // 424: a key has accepted a request and deferred its answer, and then rejected it or was deleted
 	CodeInternal         Code = "internal"               // 500: a defect; a write may or may not have taken effect
 	CodePanicked         Code = "panicked"               // 500: the handler of a kind panicked; the request had no effect
@@ -65,6 +67,7 @@ var statuses = map[Code]int{
 	CodeMediaType:        http.StatusUnsupportedMediaType,
 	CodeLimitExceeded:    http.StatusUnprocessableEntity,
 	CodeNotEnoughNodes:   http.StatusUnprocessableEntity,
+	CodeRequestIDReused:  http.StatusUnprocessableEntity,
 	CodeInternal:         http.StatusInternalServerError,
 	CodePanicked:         http.StatusInternalServerError,
 	CodeNotLeader:        http.StatusServiceUnavailable,
@@ -107,6 +110,9 @@ type Error struct {
 	Leader     uint64      `json:"leader,omitempty" openapi:"NodeID"` // node id of the leader, if known; it may be outdated
 	Conditions []Condition `json:"conditions,omitempty"`              // of /readyz?verbose
 	Diagnosis  *Diagnosis  `json:"diagnosis,omitempty"`               // of /readyz?verbose
+
+	// Reply is set with the code request_id_reused. It is the answer to the first request with the id.
+	Reply json.RawMessage `json:"reply,omitempty"`
 
 	Status int   `json:"-"` // HTTP status; 0 without an answer
 	Cause  error `json:"-"` // error of the transport; may be nil

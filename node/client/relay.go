@@ -240,7 +240,7 @@ func (r *relaying) outcome(ended error) *relay.Failure {
 	if r.unknown != nil {
 		e = outcomeAfter(r.unknown, r.last)
 	}
-	f := &relay.Failure{Code: string(e.Code), Reason: e.Reason, Cause: e}
+	f := &relay.Failure{Code: string(e.Code), Reason: e.Reason, Cause: e, Reply: e.Reply}
 	if ended != nil && !errors.Is(e, ended) {
 		f.Cause = fmt.Errorf("%w: %w", e, ended)
 	}

@@ -53,12 +53,12 @@ func (c *Client) Transact(ctx context.Context, t Transaction) ([]json.RawMessage
 		return nil, &Error{Code: CodeInvalid, Message: fmt.Sprintf("the body of a step is no JSON: %v", err)}
 	}
 	reply, err := c.post(ctx, callOf(Operations.Transact().Spec, nil), Call{Body: body, RequestID: t.RequestID, Wait: t.Wait})
-	if err != nil {
+	if err != nil && reply == nil {
 		return nil, err
 	}
 	var answer transactionResults
 	if json.Unmarshal(reply, &answer) != nil || len(answer.Results) != len(steps) {
 		return nil, &Error{Code: CodeInternal, Message: "the transaction has taken effect, but the node's answer doesn't have the replies of its steps"}
 	}
-	return answer.Results, nil
+	return answer.Results, err // nil or CodeRequestIDReused
 }

@@ -4,11 +4,13 @@ package client_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"go.opentelemetry.io/otel/baggage"
 
@@ -17,6 +19,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/fortests/shoptest"
 	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/router"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 )
 
@@ -26,7 +29,7 @@ type (
 )
 
 func defineFees[F any](fee F) (*ringactor.Typed[F], *ringactor.Method[F, F, F], *ringactor.TypedEvent[F]) {
-	k := ringactor.Define[F]("account", ringactor.Replicas(1), ringactor.Partitions(2), ringactor.StrictRequestIDs())
+	k := ringactor.Define[F]("account", ringactor.Replicas(1), ringactor.Partitions(2))
 	ringactor.DefineItems[string, []F](k, "past")
 	charged := ringactor.DefineEvent[F](k, "Charged").Expose()
 	return k, ringactor.Handle(k, "Charge", func(t *ringactor.Turn, state *F, in F) (F, error) {
@@ -82,8 +85,37 @@ func TestTheNodesKnowWhatAServiceSends(t *testing.T) {
 		must(t, errorOf(charge.Request(ctx, s.shop, "a", feeAsAmount{1}, id)))
 		must(t, errorOf(charge.Request(ctx, s.cluster, "a", feeAsAmount{1}, id)))
 		same(t, s.hasCounted(t, "rivven_durable_reused_ids_total"), false)
-		failsByName(t, errorOf(charge.Request(ctx, s.cluster, "a", feeAsAmount{2}, id)), ringactor.ErrInvalid, "another input")
+		for _, n := range []ringactor.Node{s.shop, s.cluster} {
+			first, err := charge.Request(ctx, n, "a", feeAsAmount{2}, id)
+			failsByName(t, err, ringactor.ErrRequestIDReused, "another input")
+			same(t, first, feeAsAmount{7})
+		}
 		same(t, s.hasCounted(t, "rivven_durable_reused_ids_total"), true)
+
+		other := json.RawMessage(`{"Amount":2}`)
+		reply, err := s.shop.Admin.Call(ctx, client.Call{Kind: "account", Key: "a", Message: "Charge", Body: other, RequestID: "1"})
+		failsByName(t, err, client.CodeRequestIDReused, "another input")
+		same(t, string(reply), `{"Amount":7}`)
+
+		must(t, ringactor.TransactWithID(ctx, s.cluster, "2", charge.On("a", feeAsAmount{1})))
+		step := charge.On("a", feeAsAmount{2})
+		failsByName(t, ringactor.TransactWithID(ctx, s.cluster, "2", step), ringactor.ErrRequestIDReused, "another input")
+		same(t, step.Result(), feeAsAmount{7})
+		steps := []client.Step{{Kind: "account", Key: "a", Message: "Charge", Body: other}}
+		replies, err := s.shop.Admin.Transact(ctx, client.Transaction{Steps: steps, RequestID: "2"})
+		failsByName(t, err, client.CodeRequestIDReused, "another input")
+		same(t, fmt.Sprintf("%s", replies), `[{"Amount":7}]`)
+	})
+	t.Run("the ids of an actor", func(t *testing.T) {
+		system := s.shop.System()
+		call := &router.Call{Message: charge.Message(feeAsAmount{2}), ID: "1"}
+		answer, err := system.Root.RequestFuture(fees.PID("a"), call, time.Minute).Result()
+		must(t, err)
+		failed, ok := answer.(*ringactor.Failed)
+		same(t, ok, true)
+		failsByName(t, failed.AsError(), ringactor.ErrRequestIDReused, "another input")
+		first, _ := charge.Result(ringactor.FirstReply(failed.AsError()))
+		same(t, first, feeAsAmount{7})
 	})
 	t.Run("an import", func(t *testing.T) {
 		const lines = `{"key":"i","state":{"value":{"amount":1}}}

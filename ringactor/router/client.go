@@ -24,7 +24,7 @@ import (
 type Option func(*request)
 
 // WithRequestID makes it safe to repeat a request, also from another node or after a restart: a request for a key with an id that the key has seen lately has no effect and gets the
-// answer of the first one. An id has at most 64 bytes; choose it at random or derive it from what the request is about.
+// answer of the first one, or [partition.ErrRequestIDReused] if its input differs. An id has at most 64 bytes; choose it at random or derive it from what the request is about.
 // An empty id is the same as none.
 func WithRequestID(id string) Option {
 	return func(q *request) { q.id = []byte(id) }

@@ -292,6 +292,8 @@ func (p *partitionRoute) isCurrent(node, stream uint64) bool {
 // answerOf returns what the caller receives.
 func answerOf(reply *durable.Reply) proto.Message {
 	switch {
+	case reply.GetFailed().GetCode() == partition.CodeRequestIDReused:
+		return withFirstReply(reply)
 	case reply.GetFailed() != nil:
 		return reply.GetFailed()
 	case reply.GetMessage() == nil:
@@ -306,6 +308,16 @@ func answerOf(reply *durable.Reply) proto.Message {
 		return failed(partition.CodeUnknownOutcome, "the request took effect, but the handler answered with a %T: return an error to refuse a request", answer)
 	}
 	return answer
+}
+
+// withFirstReply returns the refusal of a reused request id, with the reply to the first request.
+func withFirstReply(reply *durable.Reply) *partition.Failed {
+	if unusable, ok := answerOf(&durable.Reply{Message: reply.GetMessage()}).(*partition.Failed); ok {
+		return failed(unusable.GetCode(), "its id was used with another input, for which %s", unusable.GetMessage())
+	}
+	refusal := proto.CloneOf(reply.GetFailed()) // the leader may keep the reply
+	refusal.FirstReply = reply.GetMessage()
+	return refusal
 }
 
 func (p *partitionRoute) forget(ctx actor.Context, answered *request, now time.Duration) {

@@ -49,7 +49,7 @@ var behaviours = []behaviour{
 	{name: "cancel a child without waiting", covered: "TestAParentNeedNotWaitForAChildThatItCancels"},
 	{name: "a child outlives its parent", covered: "TestADetachedChildOutlivesItsParent"},
 	{name: "children end with their parent", covered: "TestAChildIsCancelledWhenItsParentReturns"},
-	{name: "a duplicate child is an error", covered: "TestAStepSaysThatItHasReusedAChild"},
+	{name: "a duplicate child is an error", covered: "TestAStepFailsIfItsChildExistsAlready"},
 	{name: "timeout and retries of a run or child"},
 	{name: "continue as new, also in a child", test: childEnds, covered: "TestContinueKeepsUnreadSignalsAndWaiters"},
 	{name: "signals from outside, in any order", covered: "TestTheLoserOfFirstKeepsItsSignal TestARunTakesEachStepOnceAndThenExpires"},

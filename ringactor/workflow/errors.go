@@ -27,7 +27,7 @@ var (
 	ErrKilled = &Error{Reason: "killed", Text: "the run was killed"}
 	// ErrConflict means that a run with the id exists, and was started with another input.
 	ErrConflict = &Error{Reason: "conflict", Text: "a run with this id was started with another input"}
-	// ErrChildExists means that the id of a child belongs to a run which the step has not started. See [UniqueChildren].
+	// ErrChildExists means that the id of a child belongs to a run which the step has not started. See [Start].
 	ErrChildExists = &Error{Reason: "child_exists", Text: "a run with the id of the child exists already"}
 )
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 )
@@ -196,6 +197,9 @@ func TestAParentThatWasCutOffRejoinsOnlyItsOwnChild(t *testing.T) {
 				}
 				return said.Receive(w, 0)
 			}, workflow.Retention(time.Hour))
+			if len(c.before) > 0 { // only an older run joins a child that exists
+				harness.SetLevel(d.runtime(), 12)
+			}
 			for _, act := range c.before {
 				act(d)
 			}

@@ -351,15 +351,34 @@ func TestACancelledFutureStillGetsASignalThatWasQuicker(t *testing.T) {
 	s.expect(run, "completed it was cancelled, hello")
 }
 
-func TestAStepSaysThatItHasReusedAChild(t *testing.T) {
+func TestAStepFailsIfItsChildExistsAlready(t *testing.T) {
 	s := newShop(t, billFiveTimes("a/bill"))
+	if _, err := s.start("a", 2).Result(t.Context()); !errors.Is(err, workflow.ErrChildExists) {
+		t.Errorf("the second of three bills gives %v", err)
+	}
+	s.expectDone("bill")
+}
+
+func TestAStepOfAnOlderRunSaysThatItHasReusedAChild(t *testing.T) {
+	s := newShop(t, billFiveTimes("a/bill"))
+	harness.SetLevel(s.runtime(), 12)
 	if first, fifth := s.step(s.start("a", 4), 0), s.step(s.start("b", 0), 0); first.Reused || !fifth.Reused {
 		t.Errorf("the steps are %+v and %+v", first, fifth)
 	}
-	s = newShop(t, billFiveTimes("a/bill"), workflow.UniqueChildren())
-	if _, err := s.start("a", 0).Result(t.Context()); !errors.Is(err, workflow.ErrChildExists) {
-		t.Errorf("with UniqueChildren the result is %v", err)
-	}
+}
+
+func TestAnOpenRunKeepsSharingItsChildThroughContinue(t *testing.T) {
+	s := newShop(t, func(s *shop, w *workflow.Run, month int) (string, error) {
+		if month == 0 {
+			_ = w.Sleep(time.Hour)
+		}
+		return billFiveTimes("a/bill")(s, w, month)
+	})
+	harness.SetLevel(s.runtime(), 12)
+	run := s.start("a", 0)
+	harness.SetLevel(s.runtime(), 13)
+	s.Advance(time.Hour)
+	s.expect(run, "completed")
 }
 
 func TestAnOpenStepShowsItsLastError(t *testing.T) {

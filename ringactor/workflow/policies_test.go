@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 )
 
@@ -102,6 +103,7 @@ func TestAChildIsCancelledWhenItsParentReturns(t *testing.T) {
 
 func TestAStepSaysThatItsDetachedChildExistedAlready(t *testing.T) {
 	d := newDesk(t, family(workflow.Detached()))
+	harness.SetLevel(d.runtime(), 12)
 	first, second := d.start("a", 0), d.start("b", 0)
 	d.say(second, "return")
 	if d.step(first, 0).Reused || !d.step(second, 0).Reused {

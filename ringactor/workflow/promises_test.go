@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
@@ -215,6 +216,7 @@ func TestAChildWithoutAnIDIsNewInEachStep(t *testing.T) {
 
 func TestTheHarnessReportsAChildThatIsReused(t *testing.T) {
 	s := newShop(t, billFiveTimes("a/bill"))
+	harness.SetLevel(s.runtime(), 12)
 	s.expect(s.start("a", 0), "completed")
 	s.expectDone("bill")
 	s.expectStuck(`the child flow for "a/bill" did no new work`)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/openwork"
 )
@@ -123,7 +124,8 @@ func TestAChildCanBeRewoundOnlyWhileItIsOpen(t *testing.T) {
 			return workflow.Start(w, d.flow.Using(options[how]...), "kid", 1).Get()
 		})
 		switch how {
-		case "joined":
+		case "joined": // which only an older run does
+			harness.SetLevel(d.runtime(), 12)
 			d.start("kid", 1)
 		case "replacing":
 			d.say(d.start("kid", 1), "?")

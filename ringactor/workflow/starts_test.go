@@ -272,3 +272,25 @@ func TestASignalWithStartWaitsForARunThatEndsRightAfterContinue(t *testing.T) {
 	d.Advance(time.Minute)
 	d.expect(d.run("a"), "completed 2x")
 }
+
+func TestAReusedRequestIDGivesTheFirstResult(t *testing.T) {
+	double := workflow.DefineUpdate[int, int]("Double")
+	flow := workflow.Define("sum", func(w *workflow.Run, in int) (int, error) {
+		double.Handle(w, nil, func(_ *workflow.Run, n int) (int, error) { return 2 * n, nil })
+		return in, w.Sleep(time.Duration(in-1) * time.Hour)
+	}, workflow.Updates(double))
+	ctx, h := t.Context(), ringactor.NewHarness(t, flow.With())
+	once := flow.Using(workflow.ReuseID(), workflow.RequestID("start"))
+	open, err := flow.Start(ctx, h, "open", 2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, want := range []error{nil, ringactor.ErrRequestIDReused} {
+		if got, err := once.Execute(ctx, h, "a", 1+i); got != 1 || !errors.Is(err, want) {
+			t.Errorf("start %d: got %d and %v, want 1 and %v", i, got, err, want)
+		}
+		if got, err := double.Send(ctx, open, 1+i, ringactor.WithRequestID("update")); got != 2 || !errors.Is(err, want) {
+			t.Errorf("update %d: got %d and %v, want 2 and %v", i, got, err, want)
+		}
+	}
+}

@@ -49,11 +49,10 @@ func Call[S, In, Out any](w *Run, method *ringactor.Method[S, In, Out], key stri
 // Start starts a run of another workflow as a child, which is cancelled, killed and retried with this one.
 // This run ends only after the child, unless [Workflow.Using] says otherwise.
 //
-// With an empty id, the child gets an id that is unique to this step. If you choose the id, a run with the same id and
-// input counts as the same run: the step then does no new work, but gets that run's result. [Step] says so, and
-// [UniqueChildren] makes it an error.
+// With an empty id, the child gets an id that is unique to this step. If you choose the id and a run with it exists
+// already, the step fails: with [ErrChildExists] if that run has the same input, and otherwise with [ErrConflict].
 func Start[In, Out any](w *Run, child *Workflow[In, Out], id string, in In) Future[Out] {
-	what := effects.Work{BuildInput: func() proto.Message { return child.execute.Message(in) }, StartOptions: child.options, IsUnique: w.d.uniqueChildren}
+	what := effects.Work{BuildInput: func() proto.Message { return child.execute.Message(in) }, StartOptions: child.options}
 	started := replay.StartChild[Out](w.replay, stored.Step{Sort: stored.Child, Name: child.Name, Key: id}, what)
 	return Future[Out]{future{started, child.definition}}
 }

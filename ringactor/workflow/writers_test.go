@@ -90,11 +90,11 @@ func TestAllHandlesSendTheSameRequest(t *testing.T) {
 		names[in.Name] = in.IsRequest
 		return next()
 	})
-	r := &rig{t: t, Harness: ringactor.NewHarness(t, s.flow.With(ringactor.StrictRequestIDs(), hook)), flow: s.flow}
+	r := &rig{t: t, Harness: ringactor.NewHarness(t, s.flow.With(hook)), flow: s.flow}
 	run, id := r.start("signal", 0), ringactor.WithRequestID("1")
 	for _, handle := range []workflow.Handle[string]{run, s.flow.Run(r.Harness, "signal")} {
 		r.must(s.offer.Send(t.Context(), handle, original{Cents: 5}, id))
-		if err := s.offer.Send(t.Context(), handle, original{Cents: 6}, id); !errors.Is(err, ringactor.ErrInvalid) {
+		if err := s.offer.Send(t.Context(), handle, original{Cents: 6}, id); !errors.Is(err, ringactor.ErrRequestIDReused) {
 			t.Errorf("another input: %v", err)
 		}
 		if _, err := handle.Result(t.Context()); !errors.Is(err, ringactor.ErrUnknownOutcome) {

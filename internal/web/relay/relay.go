@@ -180,6 +180,8 @@ type Failure struct {
 	// Code is a code of the admin API.
 	Code, Reason string
 	Cause        error
+	// Reply is the JSON of a [Message] if the request id was reused: the answer to the first request.
+	Reply []byte
 }
 
 func (f *Failure) Error() string { return f.Cause.Error() }

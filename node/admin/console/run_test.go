@@ -181,9 +181,9 @@ func TestRunsThatNeedAnOperatorInBrowser(t *testing.T) {
 
 	u.visit("#/kinds/trip/runs/stubborn", "stubborn")
 	u.shows(".about", "unread signals: Wave (1)")
-	u.shows(".timeline [data-step='1']", "existed already")
+	u.shows(".timeline [data-step='1']", "exists already", "<b>leg")
 	u.shows(".timeline .cancelled", "succeeded after all", "booked")
-	u.shows(".notes", "<b>leg")
+	u.shows(".notes", "given it up")
 	u.click(".title button", "Cancel run")
 	u.confirm("Cancel the run", "goes on")
 	u.shows(".callout", "goes on", "Kill")

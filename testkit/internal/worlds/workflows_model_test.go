@@ -190,7 +190,7 @@ func (a *audit) mayFail(r *flowRun, op operation, reason string) bool {
 	case "lost":
 		return a.f.mayLoseCalls(r)
 	case workflow.ErrChildExists.Reason:
-		return a.f.uniqueChildren && (op.is(opJoin) || op.is(opNamed, opRecurse) && a.f.hasLostRuns())
+		return op.is(opJoin) || op.is(opNamed, opRecurse) && a.f.hasLostRuns()
 	}
 	return false
 }
@@ -203,7 +203,7 @@ func (a *audit) checkChildren() {
 			continue
 		}
 		a.expect(flowsNewWork, !answered[seen.Child], "two operations have the result of %s", seen.Child)
-		a.expect(flowsNewWork, !a.r.Operations[i].is(opJoin) || !a.f.uniqueChildren || a.f.hasLostRuns(), "it has joined %s", seen.Child)
+		a.expect(flowsNewWork, !a.r.Operations[i].is(opJoin) || a.f.hasLostRuns(), "it has joined %s", seen.Child)
 		answered[seen.Child] = true
 	}
 	started := map[string]bool{}

@@ -126,9 +126,6 @@ func (f *flows) define(release flowRelease) *flowApp {
 	if f.extended {
 		options = append(options, workflow.Signals(parentsWord), workflow.Queries(seenSoFar))
 	}
-	if f.uniqueChildren {
-		options = append(options, workflow.UniqueChildren())
-	}
 	app.main, app.part = workflow.Define("program", function(release), options...), workflow.Define("part", function(release), options...)
 	return app
 }

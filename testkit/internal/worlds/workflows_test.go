@@ -69,7 +69,7 @@ func varyWorkflows(r *rand.Rand, s *testkit.Scenario, extended, rewinding float6
 	s.Chaos.Split = time.Duration(r.IntN(3)) * s.For / 4
 	f := &flows{
 		upgrade: pick(r, firstRelease, firstRelease, patchedRelease, secondVersion, reorderedRelease),
-		repairs: r.IntN(4) == 0, uniqueChildren: r.IntN(3) == 0, splits: s.Chaos.Split > 0, period: s.For,
+		repairs: r.IntN(4) == 0, splits: s.Chaos.Split > 0, period: s.For,
 		plans: map[int]*runPlan{}, payments: map[string]*paymentKey{},
 	}
 	switch {
@@ -109,12 +109,12 @@ func pick[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values)
 // flows is the world of TestWorkflows.
 type flows struct {
 	*testkit.World
-	rand                            *rand.Rand
-	period                          time.Duration // of the faults
-	upgrade                         flowRelease   // deployed halfway through them
-	repairs, splits, uniqueChildren bool
-	schedules, jumps                bool
-	awaitsReport                    bool // operators ignore failed compensations until the cluster's status shows one
+	rand             *rand.Rand
+	period           time.Duration // of the faults
+	upgrade          flowRelease   // deployed halfway through them
+	repairs, splits  bool
+	schedules, jumps bool
+	awaitsReport     bool // operators ignore failed compensations until the cluster's status shows one
 
 	extended bool
 	rewinds  bool

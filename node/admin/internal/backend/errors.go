@@ -90,6 +90,8 @@ var ringCodes = map[partition.Code]client.Code{
 	partition.CodeTooLarge:       client.CodeTooLarge,
 	partition.CodeRejected:       client.CodeRejected,
 	partition.CodePanicked:       client.CodePanicked,
+
+	partition.CodeRequestIDReused: client.CodeRequestIDReused,
 }
 
 // GroupError adds the group's name to an error. A group that did not answer is reported as unavailable, because nothing was changed.

@@ -22,7 +22,7 @@ var (
 
 // Trips is a shop with the workflow "trip", whose runs need an operator:
 //
-//	stubborn          ignores a cancellation, never reads the signal Wave, and has a reused child and a late result
+//	stubborn          ignores a cancellation, never reads the signal Wave, starts a child twice, and has a late result
 //	failing           has an activity that keeps failing
 //	parked            panics
 //	unpaid, hopeless  have a compensation that fails until Refunds is set

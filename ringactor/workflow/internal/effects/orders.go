@@ -24,7 +24,6 @@ type Work struct {
 	Result *UpdateResult
 
 	StartOptions        // of a child
-	IsUnique     bool   // see UniqueChildren
 	Feature      string // names what the step needs feature level 5 for, if it does
 }
 

@@ -51,10 +51,14 @@ func (h *handler) serveCall(w http.ResponseWriter, r *http.Request, k Kind, to t
 		ctx, cancel := waitingContext(w, r)
 		defer cancel()
 		answer, err := k.Request(ctx, to.key, id, request)
-		if err != nil {
+		if !isAnswered(err) {
 			return nil, failureOf(err)
 		}
-		return m.encodeAnswer(k.Name, answer)
+		encoded, f := m.encodeAnswer(k.Name, answer)
+		if f != nil {
+			return nil, f
+		}
+		return outcomeOf(encoded, err)
 	}, sortParameter)
 }
 

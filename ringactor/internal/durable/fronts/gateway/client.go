@@ -3,6 +3,7 @@ package gateway
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
@@ -139,12 +140,30 @@ func (c Client) ask(ctx context.Context, what string, r relay.Request) (none rel
 	case got == codeNotFound && f.Reason == relay.ReasonNotExposed: // ErrNotFound would say that a run doesn't exist
 		e.Code = partition.CodeInvalid
 		return none, relayedError{e, ErrNotExposed}
+	case got == codeReusedID:
+		e.FirstReply = firstReplyIn(f)
+		if e.FirstReply == nil {
+			e.Code, e.Message = partition.CodeUnknownOutcome, e.Message+"; this program can't decode its answer"
+		}
 	case got == codeForbidden, got == codeUnauthorized:
 		e.Message = fmt.Sprintf("%s is not allowed: %v", what, f)
 	case r.MayChange() && meanings[got] == partition.CodeUnspecified:
 		e.Code = partition.CodeUnknownOutcome
 	}
 	return none, relayedError{e, f.Cause}
+}
+
+// firstReplyIn returns the reply in the failure of a reused request id, or nil if this program can't decode it.
+func firstReplyIn(f *relay.Failure) *anypb.Any {
+	var m relay.Message
+	if json.Unmarshal(f.Reply, &m) != nil {
+		return nil
+	}
+	reply := packed(m)
+	if _, err := protocol.Unpack(reply); err != nil {
+		return nil
+	}
+	return reply
 }
 
 // meanings maps the API's error codes to the codes of package partition. It lists only definite outcomes: after any
@@ -157,6 +176,7 @@ var meanings = map[code]partition.Code{
 	codeNotFound:     partition.CodeNotFound,
 	codeRefused:      partition.CodeRefused,
 	codeRejected:     partition.CodeRejected,
+	codeReusedID:     partition.CodeRequestIDReused,
 	codeTooLarge:     partition.CodeTooLarge,
 	codePanicked:     partition.CodePanicked,
 	codeNoLeader:     partition.CodeNoLeader,

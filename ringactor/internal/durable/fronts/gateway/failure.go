@@ -11,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/loadshedding"
 	"github.com/hupe1980/rivven-cluster/internal/web/relay"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
 
 // code says why a request failed. The codes are the same as in the admin API, in package client.
@@ -24,6 +25,7 @@ const (
 	codeMethod         code = "method_not_allowed"
 	codeRefused        code = "refused"
 	codeRejected       code = "rejected"
+	codeReusedID       code = "request_id_reused"
 	codeCursorLost     code = "cursor_lost"
 	codeTooLarge       code = "too_large"
 	codeMediaType      code = "unsupported_media_type"
@@ -45,6 +47,7 @@ var statuses = map[code]int{
 	codeMethod:         http.StatusMethodNotAllowed,
 	codeRefused:        http.StatusConflict,
 	codeRejected:       http.StatusFailedDependency,
+	codeReusedID:       http.StatusUnprocessableEntity,
 	codeCursorLost:     http.StatusGone,
 	codeTooLarge:       http.StatusRequestEntityTooLarge,
 	codeMediaType:      http.StatusUnsupportedMediaType,
@@ -68,6 +71,8 @@ type failure struct {
 	Code    code   `json:"code"`
 	Message string `json:"message"`
 	Reason  string `json:"reason,omitempty"` // the reason that the handler gave to Refuse, "paused" or "overloaded"
+	// Reply is set with codeReusedID. It is the body that the first request with the id was answered with.
+	Reply json.RawMessage `json:"reply,omitempty"`
 }
 
 func failf(c code, format string, args ...any) *failure {
@@ -84,6 +89,7 @@ var knownErrors = []struct {
 	{partition.ErrCursorLost, codeCursorLost}, // before ErrInvalid, which it also matches
 	{partition.ErrRefused, codeRefused},
 	{partition.ErrRejected, codeRejected},
+	{partition.ErrRequestIDReused, codeReusedID},
 	{partition.ErrInvalid, codeInvalid},
 	{partition.ErrNotFound, codeNotFound},
 	{partition.ErrTooLarge, codeTooLarge},
@@ -111,8 +117,21 @@ func failureOf(err error) *failure {
 	return f
 }
 
+// isAnswered reports whether a request that has ended with err has an answer: its own, or that of the first request with its id.
+func isAnswered(err error) bool { return err == nil || protocol.FirstReply(err) != nil }
+
+// outcomeOf returns what the client gets for a request that is answered, and whose answer has been encoded as body.
+func outcomeOf(body []byte, err error) ([]byte, *failure) {
+	if err == nil {
+		return body, nil
+	}
+	f := failureOf(err)
+	f.Reply = body
+	return nil, f
+}
+
 func (f *failure) encode() []byte {
-	b, _ := json.Marshal(f) // strings can always be encoded
+	b, _ := json.Marshal(f) // it has only strings, and JSON that we have encoded
 	return b
 }
 

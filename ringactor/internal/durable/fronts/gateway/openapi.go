@@ -50,6 +50,7 @@ func (h *handler) document(server string) object {
 			"code":    object{"type": "string", "description": "A stable word, such as invalid, refused, busy or unknown_outcome."},
 			"message": object{"type": "string"},
 			"reason":  object{"type": "string", "description": "With the code refused: the reason that the handler gave."},
+			"reply":   object{"description": "With the code request_id_reused: the answer to the first request with the id."},
 		},
 	}}
 	for _, name := range slices.Sorted(maps.Keys(h.kinds)) {
@@ -126,6 +127,7 @@ func callOperation(k Kind, m message, types schemas) object {
 		"responses": object{
 			"200":     object{"description": "The handler's answer.", "content": content("application/json", types.message(m.answer.Descriptor()))},
 			"409":     errorResponse("The handler refused the request, which had no effect."),
+			"422":     errorResponse("An earlier request to a durable kind with the same id and another body has taken effect. This one had none."),
 			"424":     errorResponse("The request took effect and its answer was deferred, but then the key rejected it or was deleted."),
 			"4XX":     errorResponse("The request is wrong, and had no effect."),
 			"503":     errorResponse("The request had no effect. Try again later."),

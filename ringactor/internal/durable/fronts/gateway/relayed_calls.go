@@ -1,7 +1,9 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"net/http"
 	"strings"
 	"time"
@@ -68,6 +70,9 @@ func (h *handler) relayCall(r *http.Request, call *relay.Call) (none relay.Answe
 	} else {
 		answer, f = steps[0].request(r.Context(), call)
 	}
+	if f != nil && f.Code == codeReusedID {
+		f.Reply, _ = json.Marshal(relayed(answer)) // it has only strings and bytes
+	}
 	return relay.Answer{Message: relayed(answer)}, f
 }
 
@@ -120,10 +125,11 @@ func (s relayedStep) decode() (_ proto.Message, err error) {
 
 func (s relayedStep) request(ctx context.Context, call *relay.Call) (*anypb.Any, *failure) {
 	answer, f := s.send(ctx, call, s.decoded)
-	if f != nil {
+	if answer == nil {
 		return nil, f
 	}
-	return s.forClient(repacked(answer))
+	encoded, mismatch := s.forClient(repacked(answer))
+	return encoded, cmp.Or(mismatch, f)
 }
 
 // forClient checks that an answer has the exposed type. If the client has sent its request under a type's former name,
@@ -134,6 +140,7 @@ func (s relayedStep) forClient(answer *anypb.Any) (*anypb.Any, *failure) {
 
 // send sends m to the step's key. With a request id, an attempt must begin within half of the time for which the kind
 // keeps ids, and may take a third of that time. So a retry never arrives after the key has forgotten the id.
+// A reused id gives both an answer and a failure.
 func (s relayedStep) send(ctx context.Context, call *relay.Call, m proto.Message) (proto.Message, *failure) {
 	if retention := s.kind.Relayed.IDRetention; len(call.ID) > 0 {
 		if call.AgeMs > retention.Milliseconds()/2 {
@@ -161,18 +168,19 @@ func relayTransaction(ctx context.Context, call *relay.Call, steps []relayedStep
 	if err != nil {
 		return nil, relayedFailure(err)
 	}
-	answer, f := steps[t.GetSteps()[0].GetPlace()].send(ctx, call, t)
-	if f != nil {
-		return nil, f
+	answer, failed := steps[t.GetSteps()[0].GetPlace()].send(ctx, call, t)
+	if answer == nil {
+		return nil, failed
 	}
 	results, _ := answer.(*transactions.Results)
 	if err := t.Distribute(results, parts); err != nil { // they may be of another transaction with the same request id
 		return nil, relayedFailure(err)
 	}
 	for i, s := range steps {
+		var f *failure
 		if results.Answers[i], f = s.forClient(results.GetAnswers()[i]); f != nil {
 			return nil, f.inStep(i)
 		}
 	}
-	return consensus.Pack(results), nil
+	return consensus.Pack(results), failed
 }

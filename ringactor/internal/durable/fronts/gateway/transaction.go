@@ -103,7 +103,7 @@ func (h *handler) transact(ctx context.Context, id string, sent []sentStep, mess
 		steps[i] = Step{s.kind, s.key, request}
 	}
 	answers, err := h.transactions.Run(ctx, id, steps)
-	if err != nil {
+	if !isAnswered(err) {
 		return nil, failureOf(err)
 	}
 	results := make([][]byte, len(steps))
@@ -113,7 +113,7 @@ func (h *handler) transact(ctx context.Context, id string, sent []sentStep, mess
 			return nil, f.inStep(i)
 		}
 	}
-	return fmt.Appendf(nil, `{"results":[%s]}`, bytes.Join(results, []byte(","))), nil
+	return outcomeOf(fmt.Appendf(nil, `{"results":[%s]}`, bytes.Join(results, []byte(","))), err)
 }
 
 func (f *failure) inStep(index int) *failure {

@@ -14,9 +14,6 @@ func (l *Local) printLogged(kind string, b *turn.Batch) {
 		if odd, ok := o.(turn.OddCron); ok {
 			l.print(fmt.Sprintf("%s: WARN the cron expression %q: %s", kind, odd.Expression, odd.Warning))
 		}
-		if reused, ok := o.(turn.ReusedID); ok {
-			l.print(fmt.Sprintf("%s %q: WARN the request id of a %s was reused with another input", kind, reused.Key, reused.Message))
-		}
 		if logged, ok := o.(turn.Logged); ok {
 			l.printLines(kind, logged.Run, logged.Lines)
 		}

@@ -38,7 +38,7 @@ type findings struct {
 	inbox *inbox
 
 	panicLog, reminderLog, messageLog, activityLog backoff.LogLimit
-	cronLog, reusedIDLog                           backoff.LogLimit
+	cronLog                                        backoff.LogLimit
 	// reminderErrors keeps the last error of each failing reminder, because the state doesn't store it.
 	reminderErrors  map[errorKey]string
 	lastReminder    string // describes the last failure of any reminder

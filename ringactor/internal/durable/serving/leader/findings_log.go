@@ -59,19 +59,11 @@ func (f *findings) noteObserved(ctx actor.Context, observed turn.Observation) {
 			f.metrics.keysErased.Add(1)
 		}
 	case turn.ReusedID:
-		f.noteReusedID(o)
+		f.metrics.reusedIDs.Add(1)
 	case turn.QueryFailed:
 		f.noteFailedQuery(ctx, o)
 	default:
 		f.metrics.runs.report(o)
-	}
-}
-
-func (f *findings) noteReusedID(o turn.ReusedID) {
-	f.metrics.reusedIDs.Add(1)
-	if count := f.reusedIDLog.Add(f.env.Boot(), faultLogInterval); count > 0 {
-		f.log.Warn("a request id was reused with another input", zap.String("key", o.Key), zap.String("message", o.Message),
-			zap.Bool("refused", f.p.Settings.StrictIDs), zap.Int("count", count))
 	}
 }
 

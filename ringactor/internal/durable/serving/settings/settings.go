@@ -69,8 +69,6 @@ type Settings struct {
 	Workflow Workflow
 	// ActivityHooks wrap the function of each activity. The last hook is the outermost.
 	ActivityHooks []func(Run) Run
-	// StrictIDs refuses a request whose id the key has already seen with another input.
-	StrictIDs bool
 	// IsBuiltIn says that the handler is the runtime's own, so it also runs while the app is paused.
 	IsBuiltIn bool
 	// StandIn says that this node's program lacks the kind. There is no handler, and the server only finishes

@@ -146,7 +146,7 @@ func blanked(r *protocol.Reply) *protocol.Reply {
 	switch message := r.GetMessage(); {
 	case message.MessageIs((*protocol.Deferred)(nil)), proto.Equal(r.GetFailed(), answerErased), proto.Equal(r.GetFailed(), answerUnknown):
 		return r
-	case r.GetFailed() != nil:
+	case r.GetFailed() != nil && r.GetFailed().GetCode() != partition.CodeRequestIDReused: // that code promises a reply
 		return &protocol.Reply{Number: r.GetNumber(), Failed: withoutText(r.GetFailed())}
 	case protocol.IsAborted(message):
 		why := records.Decode(message.GetValue(), &protocol.Aborted{}).GetFailed()

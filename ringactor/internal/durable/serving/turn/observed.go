@@ -48,8 +48,8 @@ type (
 	QueryFailed struct{ Run string }
 	// OddCron warns of a cron expression that is valid, but probably a mistake. Any kind may report it, not only a workflow.
 	OddCron struct{ Expression, Warning string }
-	// ReusedID warns that a key, of any kind, has received the same request id with two different inputs.
-	ReusedID struct{ Key, Message string }
+	// ReusedID says that a key, of any kind, has refused a request because it has had its id with another input.
+	ReusedID struct{}
 	// ErasureAdvanced tells the leader to forget what it keeps in memory of a key that is being erased.
 	ErasureAdvanced struct{ Key string }
 	// ErasureEnded reports that the partition has completed an erasure. IsOwn is false if the key belongs to another partition.

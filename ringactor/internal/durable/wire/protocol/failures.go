@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 )
@@ -64,6 +66,20 @@ func RefusalReason(err error) string {
 		return refusal.Reason
 	}
 	return ""
+}
+
+// FirstReply returns the reply that an error of a reused request id carries. It returns nil for any other error, and
+// if this program can't decode the reply. It implements ringactor.FirstReply.
+func FirstReply(err error) proto.Message {
+	failure, ok := errors.AsType[*partition.Error](err)
+	if !ok || failure.FirstReply == nil {
+		return nil
+	}
+	reply, err := Unpack(failure.FirstReply)
+	if err != nil {
+		return nil
+	}
+	return reply
 }
 
 // Failedf returns a failure with a formatted message and an empty Reason. See [NewFailed].

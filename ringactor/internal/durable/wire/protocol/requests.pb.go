@@ -368,7 +368,7 @@ func (x *Replies) GetEchoUs() int64 {
 type Reply struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Number uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
-	// The handler's answer, unset where it returned none.
+	// The handler's answer, unset where it returned none. Beside REQUEST_ID_REUSED, it is the answer to the earlier request.
 	Message *anypb.Any `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
 	// Set where the request failed. Unless its code is UNKNOWN_OUTCOME, it had no effect.
 	Failed *partition.Failed `protobuf:"bytes,3,opt,name=failed,proto3" json:"failed,omitempty"`
