@@ -855,7 +855,7 @@ paths:
         '504': {$ref: '#/components/responses/Error'}
     patch:
       operationId: updateKind
-      summary: Change the replication factor of a kind, or whether its partitions split by themselves.
+      summary: Change the replication factor of a kind, whether its partitions split by themselves, or which types it accepts.
       requestBody:
         description: At least one of the settings.
         required: true
@@ -3739,6 +3739,13 @@ components:
           schema: {$ref: '#/components/schemas/Error'}
       description: The request failed. The code is the reason.
   schemas:
+    AcceptedOfKind:
+      properties:
+        kind: {type: string}
+        types: {type: string, contentEncoding: base64, description: '`types` has the versions as the metadata stores them.'}
+      type: object
+      required: [kind, types]
+      description: AcceptedOfKind has the versions of a kind's types that the cluster has accepted.
     Acquire:
       properties:
         lease: {type: integer, minimum: 0}
@@ -4791,6 +4798,7 @@ components:
       properties:
         replication_factor: {type: integer, minimum: 1}
         auto_split: {type: boolean, description: '`auto_split` says whether the partitions of a durable kind split when they are large or busy.'}
+        accept_types: {type: boolean, description: '`accept_types` lets the running nodes whose types conflict serve the kind. Stored values that don''t fit their types then read as zero, or can''t be read.'}
       additionalProperties: false
       type: object
       description: KindUpdate has the settings of a kind that can be changed. Those that are zero stay.
@@ -5490,6 +5498,10 @@ components:
           items: {$ref: '#/components/schemas/NodeID'}
           type: array
           description: '`unknown` lists the nodes that have not described their program.'
+        accepted:
+          items: {$ref: '#/components/schemas/AcceptedOfKind'}
+          type: array
+          description: '`accepted` lists the kinds whose types the cluster has recorded.'
       type: object
       required: [programs, unknown]
       description: Programs lists the programs that the nodes of a cluster run, beginning with the one that has run the longest.

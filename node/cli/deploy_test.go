@@ -34,6 +34,12 @@ func newWorkbench(t *testing.T) *workbench {
 
 func (b *workbench) deploy(kinds ...ringactor.Kind) {
 	b.Helper()
+	b.deployUntil("the cluster is ready", kinds...)
+}
+
+// deployUntil returns once dev has printed a text.
+func (b *workbench) deployUntil(text string, kinds ...ringactor.Kind) {
+	b.Helper()
 	b.stop()
 	nodes := make(chan *cli.Node, 1)
 	app := cli.App{Kinds: kinds, Serve: func(ctx context.Context, n *cli.Node) error {
@@ -42,7 +48,7 @@ func (b *workbench) deploy(kinds ...ringactor.Kind) {
 		return nil
 	}}
 	b.out, b.stop = startApp(b.T, app, "dev", "--nodes", "1", "--admin-port", "0", "--data-dir", b.dir)
-	b.out.await(b.T, "the cluster is ready")
+	b.out.await(b.T, text)
 	b.node = <-nodes
 }
 
@@ -207,7 +213,8 @@ func TestDeployCheckAndDevSeeWhatTakesDataAway(t *testing.T) {
 		b.until(func() error { return b.command(newEditedShop(c.edits).kinds, "deploy check "+c.flags, c.exit, c.want) })
 	}
 	next := newEditedShop("expiry collection step")
-	b.deploy(next.kinds...)
+	b.deployUntil("doesn't serve the kind basket", next.kinds...)
+	b.until(func() error { return b.command(nil, "kinds update basket --accept-types", 0, "accepts the types") })
 	b.until(func() error { _, err := next.poke.Request(t.Context(), b.node, "ann", "mail"); return err })
 	_, _ = next.poke.Request(t.Context(), b.node, "ann", "panic")
 	for _, want := range []string{expiry, collection, step, "the mail server is down", "the basket is torn", "deploy_test.go:"} {
@@ -249,4 +256,66 @@ func TestACommandPrintsTheFirstReplyToAReusedID(t *testing.T) {
 			t.Error(err)
 		}
 	}
+}
+
+func definePurses[S any](cents func(*S) *int) (ringactor.Kind, *ringactor.Method[S, int, int]) {
+	purses := ringactor.Define[S]("purse", ringactor.Replicas(1))
+	return purses.Kind, ringactor.Handle(purses, "Add", func(_ *ringactor.Turn, s *S, more int) (int, error) {
+		*cents(s) += more
+		return *cents(s), nil
+	})
+}
+
+func TestEachWayOutOfAConflictWorks(t *testing.T) {
+	type (
+		inCents struct{ Cents int }
+		renamed struct{ Amount int }
+		tagged  struct {
+			Amount int `json:"Cents"`
+		}
+	)
+	first, addCents := definePurses(func(s *inCents) *int { return &s.Cents })
+	wrong, addAmount := definePurses(func(s *renamed) *int { return &s.Amount })
+	corrected, _ := definePurses(func(s *tagged) *int { return &s.Amount })
+	b := newWorkbench(t)
+	expect := func(program ringactor.Kind, line string, exit int, pattern string) {
+		t.Helper()
+		b.until(func() error { return b.command([]ringactor.Kind{program}, line, exit, pattern) })
+	}
+	expectBalance := func(more, want int) {
+		t.Helper()
+		if got, err := addCents.Request(t.Context(), b.node, "ann", more); got != want || err != nil {
+			t.Fatalf("the balance is %d, want %d: %v", got, want, err)
+		}
+	}
+	const accept, conflict = "kinds update purse --accept-types", "Cents is gone, and Amount is new"
+	b.deploy(first)
+	expectBalance(500, 500)
+	expect(first, accept, cli.ExitConflict, "no running node has types that conflict")
+
+	b.deployUntil("or start afresh by deleting", wrong)
+	if _, err := addAmount.Request(t.Context(), b.node, "ann", 0); !errors.Is(err, ringactor.ErrUnavailable) {
+		t.Fatalf("with the renamed field: %v", err)
+	}
+	expect(wrong, "status", 28, "purse: in the state, "+conflict+".*"+accept)
+	expect(wrong, "wait --timeout 1s", cli.ExitUnavailable, "doesn't serve the kind purse")
+	expect(wrong, "deploy check", cli.ExitConflict, conflict)
+	expect(corrected, "deploy check", 0, "0 errors")
+
+	b.deploy(corrected)
+	expectBalance(0, 500)
+
+	b.deployUntil("or start afresh by deleting", wrong)
+	expect(wrong, accept, 0, "accepts the types")
+	b.out.await(t, "the cluster is ready")
+	if got, err := addAmount.Request(t.Context(), b.node, "bob", 7); got != 7 || err != nil {
+		t.Fatalf("with the accepted types: %d, %v", got, err)
+	}
+	b.deploy(first)
+	expectBalance(0, 500)
+
+	narrow, _ := definePurses(func(*struct{ Amount int8 }) *int { return new(int) })
+	b.deployUntil("or start afresh by deleting", narrow)
+	expect(narrow, "kinds delete purse", 0, "")
+	b.out.await(t, "the cluster is ready")
 }

@@ -106,6 +106,9 @@ type KindUpdate struct {
 	ReplicationFactor uint32 `json:"replication_factor,omitempty" jsonschema:"minimum=1"`
 	// AutoSplit says whether the partitions of a durable kind split when they are large or busy.
 	AutoSplit *bool `json:"auto_split,omitempty"`
+	// AcceptTypes lets the running nodes whose types conflict serve the kind. Stored values that don't fit their types
+	// then read as zero, or can't be read.
+	AcceptTypes bool `json:"accept_types,omitempty"`
 }
 
 // KindSplit says which partitions split. Without a field their number doubles, which is refused

@@ -43,7 +43,7 @@ const (
 	CauseUniqueDuplicates   Cause = "unique_duplicates"    // 46: keys have the same value in a unique index
 	CauseUniqueMissing      Cause = "unique_missing"       // 47: a leader's program lacks a unique index
 	CauseBackupFailing      Cause = "backup_failing"       // 48: backups on a schedule fail, or are overdue
-	CauseProgramsConflict   Cause = "programs_conflict"    // 49: the programs of the nodes don't fit together
+	CauseProgramsConflict   Cause = "programs_conflict"    // 49: a node doesn't serve a kind, because its types conflict
 	CauseTransactionsTorn   Cause = "transactions_torn"    // 50: a repair may have undone parts of transactions
 	CauseUniqueStale        Cause = "unique_stale"         // 51: a unique index needs a rebuild after a repair
 	CauseBackupDamaged      Cause = "backup_damaged"       // 52: some restore points can't be restored

@@ -342,8 +342,8 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: The programs of the nodes don't fit together
-          description: A field was renamed or has another type, so the new program can't read what the old one stores.
+          summary: A node doesn't serve a kind, because its types conflict
+          description: A field was renamed or has another type, so the nodes with the new program don't serve the kind.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenprogramsconflict
 
       - alert: RivvenTransactionsTorn

@@ -107,6 +107,11 @@ func newShopCluster(t *testing.T, count int) *shopCluster {
 }
 
 func (c *shopCluster) deploy(version string, members ...*member) {
+	c.restartWith(version, members...)
+	c.expect(version, "wait --timeout 2m", 0)
+}
+
+func (c *shopCluster) restartWith(version string, members ...*member) {
 	for _, m := range members {
 		if m.app {
 			m.kill()
@@ -115,7 +120,6 @@ func (c *shopCluster) deploy(version string, members ...*member) {
 		writeFile(c.t, m.config, []byte(m.yaml()))
 		m.runProgram(os.Args[0], []string{versionEnvironment + "=" + version}, "run", "--config", m.config)
 	}
-	c.expect(version, "wait --timeout 2m", 0)
 }
 
 // expect runs a command of a version, and returns its output and its standard error.
@@ -204,12 +208,18 @@ func TestDeployCheck(t *testing.T) {
 	c.refusing("/programs", http.StatusNotFound, client.CodeNotFound).expect("renamed", check, objects, "too old to describe", "would be parked")
 	c.refusing("/export", http.StatusForbidden, client.CodeForbidden).expect("added", check, cli.ExitUnauthorized, "its runs could not be read")
 
-	for _, version := range []string{"renamed", "added"} {
-		c.deploy(version, c.members[2])
-		findings := fmt.Sprint(c.status(c.members[0]).Diagnosis.Findings)
-		if strings.Contains(findings, "the program of node 3 can't read") != (version == "renamed") {
-			t.Errorf("with the version %s, the findings are %s", version, findings)
+	c.restartWith("renamed", c.members[2])
+	c.until("the node reports its conflict", patience, func(ctx context.Context) error {
+		status, err := c.api.Status(ctx)
+		if err == nil && !strings.Contains(status.Redundancy.Missing, "node 3: its program would misread") {
+			err = fmt.Errorf("missing is %q", status.Redundancy.Missing)
 		}
+		return err
+	})
+	c.expect("added", check, 0, "0 errors")
+	c.deploy("added", c.members[2])
+	if findings := fmt.Sprint(c.status(c.members[0]).Diagnosis.Findings); strings.Contains(findings, "would misread") {
+		t.Errorf("with a program that fits, the findings are %s", findings)
 	}
 	c.expect("first", check, 0, "Fee is gone")
 

@@ -10,6 +10,7 @@
 //	ReportReplicas, SteerPartitions, RecoverTopics                      partitions of tracked topics
 //	MovePartition, CancelMove, ElectLeader, TrackTopic                  what operators do to partitions
 //	CreateKind, DeleteKind, MoveKindPartition, SettleKindPartition      kinds, whose partitions are Raft groups of their own
+//	AcceptTypes                                                         which types of the app may write a kind's data
 //	SetConfig, Txn                                                      configuration keys
 //	BeginEpoch, RaiseTokens, IssueToken                                 the counter of tokens
 //	RecordOwner                                                         who runs the actor of a partition

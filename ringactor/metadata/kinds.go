@@ -105,6 +105,8 @@ func ValidKind(k *Kind) error {
 		return refuse(ReasonInvalid, "kind %q has %d partitions, want 1 to %d", k.Name, k.Partitions, MaxKindPartitions)
 	case k.ReplicationFactor == 0 || k.ReplicationFactor > MaxReplicationFactor:
 		return refuse(ReasonInvalid, "kind %q has replication factor %d, want 1 to %d", k.Name, k.ReplicationFactor, MaxReplicationFactor)
+	case len(k.AcceptedTypes) > maxAcceptedTypes:
+		return refuse(ReasonLimit, "the types of kind %q have %d bytes, want at most %d", k.Name, len(k.AcceptedTypes), maxAcceptedTypes)
 	}
 	return validSplits(k)
 }
@@ -171,6 +173,24 @@ func (s *transition) currentKind(kind string, id uint64) (*Kind, error) {
 
 func (s *transition) updateKind(c *UpdateKind) (proto.Message, error) {
 	return s.changeKind(c.Name, c.Id, func(k *Kind) { k.ReplicationFactor = c.ReplicationFactor })
+}
+
+func (s *transition) acceptTypes(c *AcceptTypes) error {
+	old, err := s.currentKind(c.Name, c.Id)
+	if err != nil {
+		return err
+	}
+	if old.TypesRevision != c.Revision {
+		return refuse(ReasonStaleVersion, "the types of kind %q have revision %d, the command is for %d", c.Name, old.TypesRevision, c.Revision)
+	}
+	k := proto.CloneOf(old)
+	k.AcceptedTypes = slices.Clone(c.Types)
+	k.TypesRevision = s.index
+	if err := ValidKind(k); err != nil {
+		return err
+	}
+	s.putKind(k)
+	return nil
 }
 
 // changeKind replaces a kind with a changed copy, if that is valid.

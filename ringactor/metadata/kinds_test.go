@@ -105,6 +105,30 @@ func TestReplicaBelongsToItsDataDirectory(t *testing.T) {
 	w.refused(ReasonStaleGeneration, move)
 }
 
+func TestAcceptedTypesAreACompareAndSet(t *testing.T) {
+	w := newWorld(t, 3)
+	id := w.must(carts()).(*KindChanged).Kind.Kind.Id
+	first := &AcceptTypes{Name: "cart", Id: id, Types: []byte("first")}
+	if level, _ := CommandLevel(first); level != 13 {
+		t.Errorf("the command has level %d", level)
+	}
+	w.must(first)
+	revision := w.index
+	w.refused(ReasonStaleVersion, first)
+	w.refused(ReasonNotFound, &AcceptTypes{Name: "cart", Id: id + 1, Revision: revision})
+	w.refused(ReasonLimit, &AcceptTypes{Name: "cart", Id: id, Revision: revision, Types: make([]byte, maxAcceptedTypes+1)})
+	w.must(&AcceptTypes{Name: "cart", Id: id, Revision: revision, Types: make([]byte, maxAcceptedTypes)})
+
+	var snapshot bytes.Buffer
+	if _, err := w.state.WriteTo(&snapshot); err != nil {
+		t.Fatal(err)
+	}
+	restored, err := ReadState(&snapshot)
+	if k := restored.Kind("cart"); err != nil || len(k.GetAcceptedTypes()) != maxAcceptedTypes || k.TypesRevision != w.index {
+		t.Errorf("after a snapshot there are %d bytes of revision %d: %v", len(k.GetAcceptedTypes()), k.GetTypesRevision(), err)
+	}
+}
+
 func TestKindIDsAreNeverReused(t *testing.T) {
 	w := newWorld(t, 3)
 	next := w.index + 1

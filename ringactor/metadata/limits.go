@@ -37,9 +37,10 @@ const (
 	MaxKindName            = 64    // bytes; the name of a partition's group is that of the kind and two numbers
 	MaxKinds               = 1_000 // of apps; the runtime may have as many of its own
 	MaxAllKinds            = 2 * MaxKinds
-	MaxKindPartitions      = 1_024   // of one kind
-	MaxKindPartitionsTotal = 100_000 // of all kinds
-	MaxNodeKinds           = 64      // that a node runs below LevelManyKinds
+	MaxKindPartitions      = 1_024    // of one kind
+	MaxKindPartitionsTotal = 100_000  // of all kinds
+	MaxNodeKinds           = 64       // that a node runs below LevelManyKinds
+	maxAcceptedTypes       = 64 << 10 // bytes of one kind
 
 	MaxTxnParts   = 128       // conditions of a transaction, and operations
 	MaxTxnBytes   = 512 << 10 // of its keys and values

@@ -882,7 +882,11 @@ type Kind struct {
 	// The log index at which a split was cancelled last, or 0.
 	LastCancel uint64 `protobuf:"varint,8,opt,name=last_cancel,json=lastCancel,proto3" json:"last_cancel,omitempty"`
 	// The node that should lead all partitions, whatever their own preferred leaders are, or 0.
-	Home          uint64 `protobuf:"varint,9,opt,name=home,proto3" json:"home,omitempty"`
+	Home uint64 `protobuf:"varint,9,opt,name=home,proto3" json:"home,omitempty"`
+	// Feature level 13. The versions of the app's types that may write the kind's data. Only the nodes read them.
+	AcceptedTypes []byte `protobuf:"bytes,10,opt,name=accepted_types,json=acceptedTypes,proto3" json:"accepted_types,omitempty"`
+	// The log index at which they have changed last, or 0.
+	TypesRevision uint64 `protobuf:"varint,11,opt,name=types_revision,json=typesRevision,proto3" json:"types_revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -976,6 +980,20 @@ func (x *Kind) GetLastCancel() uint64 {
 func (x *Kind) GetHome() uint64 {
 	if x != nil {
 		return x.Home
+	}
+	return 0
+}
+
+func (x *Kind) GetAcceptedTypes() []byte {
+	if x != nil {
+		return x.AcceptedTypes
+	}
+	return nil
+}
+
+func (x *Kind) GetTypesRevision() uint64 {
+	if x != nil {
+		return x.TypesRevision
 	}
 	return 0
 }
@@ -3255,6 +3273,75 @@ func (x *SetKindHome) GetHome() uint64 {
 	return 0
 }
 
+// AcceptTypes replaces Kind.accepted_types, if those still have the revision. It needs feature level 13.
+type AcceptTypes struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Id            uint64                 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
+	Revision      uint64                 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
+	Types         []byte                 `protobuf:"bytes,4,opt,name=types,proto3" json:"types,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AcceptTypes) Reset() {
+	*x = AcceptTypes{}
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AcceptTypes) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AcceptTypes) ProtoMessage() {}
+
+func (x *AcceptTypes) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AcceptTypes.ProtoReflect.Descriptor instead.
+func (*AcceptTypes) Descriptor() ([]byte, []int) {
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *AcceptTypes) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *AcceptTypes) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *AcceptTypes) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *AcceptTypes) GetTypes() []byte {
+	if x != nil {
+		return x.Types
+	}
+	return nil
+}
+
 // SetConfig writes or deletes one key.
 type SetConfig struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -3269,7 +3356,7 @@ type SetConfig struct {
 
 func (x *SetConfig) Reset() {
 	*x = SetConfig{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[35]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3281,7 +3368,7 @@ func (x *SetConfig) String() string {
 func (*SetConfig) ProtoMessage() {}
 
 func (x *SetConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[35]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3294,7 +3381,7 @@ func (x *SetConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetConfig.ProtoReflect.Descriptor instead.
 func (*SetConfig) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{35}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *SetConfig) GetKey() string {
@@ -3335,7 +3422,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[36]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3347,7 +3434,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[36]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3360,7 +3447,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{36}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Batch) GetCommands() []*anypb.Any {
@@ -3378,7 +3465,7 @@ type Noop struct {
 
 func (x *Noop) Reset() {
 	*x = Noop{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[37]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3390,7 +3477,7 @@ func (x *Noop) String() string {
 func (*Noop) ProtoMessage() {}
 
 func (x *Noop) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[37]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3403,7 +3490,7 @@ func (x *Noop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Noop.ProtoReflect.Descriptor instead.
 func (*Noop) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{37}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{38}
 }
 
 type NodeChanged struct {
@@ -3415,7 +3502,7 @@ type NodeChanged struct {
 
 func (x *NodeChanged) Reset() {
 	*x = NodeChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[38]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3427,7 +3514,7 @@ func (x *NodeChanged) String() string {
 func (*NodeChanged) ProtoMessage() {}
 
 func (x *NodeChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[38]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3440,7 +3527,7 @@ func (x *NodeChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeChanged.ProtoReflect.Descriptor instead.
 func (*NodeChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{38}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *NodeChanged) GetNode() *Node {
@@ -3459,7 +3546,7 @@ type TopicChanged struct {
 
 func (x *TopicChanged) Reset() {
 	*x = TopicChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[39]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3471,7 +3558,7 @@ func (x *TopicChanged) String() string {
 func (*TopicChanged) ProtoMessage() {}
 
 func (x *TopicChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[39]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3484,7 +3571,7 @@ func (x *TopicChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicChanged.ProtoReflect.Descriptor instead.
 func (*TopicChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{39}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *TopicChanged) GetTopic() *TopicView {
@@ -3503,7 +3590,7 @@ type PartitionChanged struct {
 
 func (x *PartitionChanged) Reset() {
 	*x = PartitionChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[40]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3515,7 +3602,7 @@ func (x *PartitionChanged) String() string {
 func (*PartitionChanged) ProtoMessage() {}
 
 func (x *PartitionChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[40]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3528,7 +3615,7 @@ func (x *PartitionChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionChanged.ProtoReflect.Descriptor instead.
 func (*PartitionChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{40}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *PartitionChanged) GetPartition() *Partition {
@@ -3547,7 +3634,7 @@ type KindChanged struct {
 
 func (x *KindChanged) Reset() {
 	*x = KindChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[41]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3559,7 +3646,7 @@ func (x *KindChanged) String() string {
 func (*KindChanged) ProtoMessage() {}
 
 func (x *KindChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[41]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3572,7 +3659,7 @@ func (x *KindChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindChanged.ProtoReflect.Descriptor instead.
 func (*KindChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{41}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *KindChanged) GetKind() *KindView {
@@ -3591,7 +3678,7 @@ type KindPartitionChanged struct {
 
 func (x *KindPartitionChanged) Reset() {
 	*x = KindPartitionChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[42]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3603,7 +3690,7 @@ func (x *KindPartitionChanged) String() string {
 func (*KindPartitionChanged) ProtoMessage() {}
 
 func (x *KindPartitionChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[42]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3616,7 +3703,7 @@ func (x *KindPartitionChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindPartitionChanged.ProtoReflect.Descriptor instead.
 func (*KindPartitionChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{42}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *KindPartitionChanged) GetPartition() *KindPartition {
@@ -3637,7 +3724,7 @@ type ConfigChanged struct {
 
 func (x *ConfigChanged) Reset() {
 	*x = ConfigChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[43]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3649,7 +3736,7 @@ func (x *ConfigChanged) String() string {
 func (*ConfigChanged) ProtoMessage() {}
 
 func (x *ConfigChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[43]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3662,7 +3749,7 @@ func (x *ConfigChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigChanged.ProtoReflect.Descriptor instead.
 func (*ConfigChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{43}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ConfigChanged) GetKey() string {
@@ -3688,7 +3775,7 @@ type BatchApplied struct {
 
 func (x *BatchApplied) Reset() {
 	*x = BatchApplied{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[44]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3700,7 +3787,7 @@ func (x *BatchApplied) String() string {
 func (*BatchApplied) ProtoMessage() {}
 
 func (x *BatchApplied) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[44]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3713,7 +3800,7 @@ func (x *BatchApplied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchApplied.ProtoReflect.Descriptor instead.
 func (*BatchApplied) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{44}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *BatchApplied) GetResults() []*anypb.Any {
@@ -3733,7 +3820,7 @@ type TopicView struct {
 
 func (x *TopicView) Reset() {
 	*x = TopicView{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[45]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3745,7 +3832,7 @@ func (x *TopicView) String() string {
 func (*TopicView) ProtoMessage() {}
 
 func (x *TopicView) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[45]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3758,7 +3845,7 @@ func (x *TopicView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicView.ProtoReflect.Descriptor instead.
 func (*TopicView) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{45}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *TopicView) GetTopic() *Topic {
@@ -3784,7 +3871,7 @@ type GetTopic struct {
 
 func (x *GetTopic) Reset() {
 	*x = GetTopic{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[46]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3796,7 +3883,7 @@ func (x *GetTopic) String() string {
 func (*GetTopic) ProtoMessage() {}
 
 func (x *GetTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[46]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3809,7 +3896,7 @@ func (x *GetTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTopic.ProtoReflect.Descriptor instead.
 func (*GetTopic) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{46}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *GetTopic) GetName() string {
@@ -3834,7 +3921,7 @@ type ListTopics struct {
 
 func (x *ListTopics) Reset() {
 	*x = ListTopics{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[47]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3846,7 +3933,7 @@ func (x *ListTopics) String() string {
 func (*ListTopics) ProtoMessage() {}
 
 func (x *ListTopics) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[47]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3859,7 +3946,7 @@ func (x *ListTopics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTopics.ProtoReflect.Descriptor instead.
 func (*ListTopics) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{47}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ListTopics) GetPrefix() string {
@@ -3900,7 +3987,7 @@ type TopicList struct {
 
 func (x *TopicList) Reset() {
 	*x = TopicList{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[48]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3912,7 +3999,7 @@ func (x *TopicList) String() string {
 func (*TopicList) ProtoMessage() {}
 
 func (x *TopicList) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[48]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3925,7 +4012,7 @@ func (x *TopicList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicList.ProtoReflect.Descriptor instead.
 func (*TopicList) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{48}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *TopicList) GetTopics() []*TopicView {
@@ -3952,7 +4039,7 @@ type KindView struct {
 
 func (x *KindView) Reset() {
 	*x = KindView{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[49]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3964,7 +4051,7 @@ func (x *KindView) String() string {
 func (*KindView) ProtoMessage() {}
 
 func (x *KindView) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[49]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3977,7 +4064,7 @@ func (x *KindView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindView.ProtoReflect.Descriptor instead.
 func (*KindView) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{49}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *KindView) GetKind() *Kind {
@@ -4003,7 +4090,7 @@ type GetKind struct {
 
 func (x *GetKind) Reset() {
 	*x = GetKind{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[50]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4015,7 +4102,7 @@ func (x *GetKind) String() string {
 func (*GetKind) ProtoMessage() {}
 
 func (x *GetKind) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[50]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4028,7 +4115,7 @@ func (x *GetKind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKind.ProtoReflect.Descriptor instead.
 func (*GetKind) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{50}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *GetKind) GetName() string {
@@ -4050,7 +4137,7 @@ type ListKinds struct {
 
 func (x *ListKinds) Reset() {
 	*x = ListKinds{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[51]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4062,7 +4149,7 @@ func (x *ListKinds) String() string {
 func (*ListKinds) ProtoMessage() {}
 
 func (x *ListKinds) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[51]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4075,7 +4162,7 @@ func (x *ListKinds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKinds.ProtoReflect.Descriptor instead.
 func (*ListKinds) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{51}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ListKinds) GetAfter() string {
@@ -4102,7 +4189,7 @@ type KindList struct {
 
 func (x *KindList) Reset() {
 	*x = KindList{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[52]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4114,7 +4201,7 @@ func (x *KindList) String() string {
 func (*KindList) ProtoMessage() {}
 
 func (x *KindList) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[52]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4127,7 +4214,7 @@ func (x *KindList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindList.ProtoReflect.Descriptor instead.
 func (*KindList) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{52}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *KindList) GetKinds() []*KindView {
@@ -4152,7 +4239,7 @@ type ListNodes struct {
 
 func (x *ListNodes) Reset() {
 	*x = ListNodes{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[53]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4164,7 +4251,7 @@ func (x *ListNodes) String() string {
 func (*ListNodes) ProtoMessage() {}
 
 func (x *ListNodes) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[53]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4177,7 +4264,7 @@ func (x *ListNodes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodes.ProtoReflect.Descriptor instead.
 func (*ListNodes) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{53}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{54}
 }
 
 type NodeList struct {
@@ -4189,7 +4276,7 @@ type NodeList struct {
 
 func (x *NodeList) Reset() {
 	*x = NodeList{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[54]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4201,7 +4288,7 @@ func (x *NodeList) String() string {
 func (*NodeList) ProtoMessage() {}
 
 func (x *NodeList) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[54]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4214,7 +4301,7 @@ func (x *NodeList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeList.ProtoReflect.Descriptor instead.
 func (*NodeList) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{54}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *NodeList) GetNodes() []*Node {
@@ -4233,7 +4320,7 @@ type GetConfig struct {
 
 func (x *GetConfig) Reset() {
 	*x = GetConfig{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[55]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4245,7 +4332,7 @@ func (x *GetConfig) String() string {
 func (*GetConfig) ProtoMessage() {}
 
 func (x *GetConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[55]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4258,7 +4345,7 @@ func (x *GetConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetConfig.ProtoReflect.Descriptor instead.
 func (*GetConfig) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{55}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *GetConfig) GetKey() string {
@@ -4279,7 +4366,7 @@ type ListConfig struct {
 
 func (x *ListConfig) Reset() {
 	*x = ListConfig{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[56]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4291,7 +4378,7 @@ func (x *ListConfig) String() string {
 func (*ListConfig) ProtoMessage() {}
 
 func (x *ListConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[56]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4304,7 +4391,7 @@ func (x *ListConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConfig.ProtoReflect.Descriptor instead.
 func (*ListConfig) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{56}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ListConfig) GetPrefix() string {
@@ -4338,7 +4425,7 @@ type ConfigList struct {
 
 func (x *ConfigList) Reset() {
 	*x = ConfigList{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[57]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4350,7 +4437,7 @@ func (x *ConfigList) String() string {
 func (*ConfigList) ProtoMessage() {}
 
 func (x *ConfigList) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[57]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4363,7 +4450,7 @@ func (x *ConfigList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigList.ProtoReflect.Descriptor instead.
 func (*ConfigList) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{57}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ConfigList) GetEntries() []*ConfigEntry {
@@ -4389,7 +4476,7 @@ type GetDigest struct {
 
 func (x *GetDigest) Reset() {
 	*x = GetDigest{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[58]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4401,7 +4488,7 @@ func (x *GetDigest) String() string {
 func (*GetDigest) ProtoMessage() {}
 
 func (x *GetDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[58]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4414,7 +4501,7 @@ func (x *GetDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDigest.ProtoReflect.Descriptor instead.
 func (*GetDigest) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{58}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{59}
 }
 
 type StateDigest struct {
@@ -4426,7 +4513,7 @@ type StateDigest struct {
 
 func (x *StateDigest) Reset() {
 	*x = StateDigest{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[59]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4438,7 +4525,7 @@ func (x *StateDigest) String() string {
 func (*StateDigest) ProtoMessage() {}
 
 func (x *StateDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[59]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4451,7 +4538,7 @@ func (x *StateDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateDigest.ProtoReflect.Descriptor instead.
 func (*StateDigest) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{59}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *StateDigest) GetDigest() uint64 {
@@ -4470,7 +4557,7 @@ type GetExport struct {
 
 func (x *GetExport) Reset() {
 	*x = GetExport{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[60]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4482,7 +4569,7 @@ func (x *GetExport) String() string {
 func (*GetExport) ProtoMessage() {}
 
 func (x *GetExport) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[60]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4495,7 +4582,7 @@ func (x *GetExport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetExport.ProtoReflect.Descriptor instead.
 func (*GetExport) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{60}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{61}
 }
 
 type Export struct {
@@ -4521,7 +4608,7 @@ type Export struct {
 
 func (x *Export) Reset() {
 	*x = Export{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[61]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4533,7 +4620,7 @@ func (x *Export) String() string {
 func (*Export) ProtoMessage() {}
 
 func (x *Export) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[61]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4546,7 +4633,7 @@ func (x *Export) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Export.ProtoReflect.Descriptor instead.
 func (*Export) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{61}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Export) GetNodes() []*Node {
@@ -4650,7 +4737,7 @@ type UseTransactions struct {
 
 func (x *UseTransactions) Reset() {
 	*x = UseTransactions{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[62]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4662,7 +4749,7 @@ func (x *UseTransactions) String() string {
 func (*UseTransactions) ProtoMessage() {}
 
 func (x *UseTransactions) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[62]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4675,7 +4762,7 @@ func (x *UseTransactions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseTransactions.ProtoReflect.Descriptor instead.
 func (*UseTransactions) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{62}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{63}
 }
 
 // SnapshotEnd is the last record of a snapshot.
@@ -4699,7 +4786,7 @@ type SnapshotEnd struct {
 
 func (x *SnapshotEnd) Reset() {
 	*x = SnapshotEnd{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[63]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4711,7 +4798,7 @@ func (x *SnapshotEnd) String() string {
 func (*SnapshotEnd) ProtoMessage() {}
 
 func (x *SnapshotEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[63]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4724,7 +4811,7 @@ func (x *SnapshotEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEnd.ProtoReflect.Descriptor instead.
 func (*SnapshotEnd) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{63}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *SnapshotEnd) GetNodes() uint64 {
@@ -4881,7 +4968,7 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\alagging\x18\x16 \x03(\x04R\alagging\x12 \n" +
 	"\vunreachable\x18\x17 \x03(\x04R\vunreachable\x12\x1d\n" +
 	"\n" +
-	"loss_epoch\x18\x18 \x01(\x04R\tlossEpoch\"\xa6\x02\n" +
+	"loss_epoch\x18\x18 \x01(\x04R\tlossEpoch\"\xf4\x02\n" +
 	"\x04Kind\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x120\n" +
@@ -4895,7 +4982,10 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\x0emin_partitions\x18\a \x01(\rR\rminPartitions\x12\x1f\n" +
 	"\vlast_cancel\x18\b \x01(\x04R\n" +
 	"lastCancel\x12\x12\n" +
-	"\x04home\x18\t \x01(\x04R\x04home\"\xef\x03\n" +
+	"\x04home\x18\t \x01(\x04R\x04home\x12%\n" +
+	"\x0eaccepted_types\x18\n" +
+	" \x01(\fR\racceptedTypes\x12%\n" +
+	"\x0etypes_revision\x18\v \x01(\x04R\rtypesRevision\"\xef\x03\n" +
 	"\rKindPartition\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x18\n" +
@@ -5108,7 +5198,12 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\vSetKindHome\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x12\n" +
-	"\x04home\x18\x03 \x01(\x04R\x04home\"\x93\x01\n" +
+	"\x04home\x18\x03 \x01(\x04R\x04home\"c\n" +
+	"\vAcceptTypes\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x1a\n" +
+	"\brevision\x18\x03 \x01(\x04R\brevision\x12\x14\n" +
+	"\x05types\x18\x04 \x01(\fR\x05types\"\x93\x01\n" +
 	"\tSetConfig\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12\x16\n" +
@@ -5245,7 +5340,7 @@ func file_ringactor_metadata_metadata_proto_rawDescGZIP() []byte {
 }
 
 var file_ringactor_metadata_metadata_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_ringactor_metadata_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 64)
+var file_ringactor_metadata_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 65)
 var file_ringactor_metadata_metadata_proto_goTypes = []any{
 	(NodeState)(0),                // 0: rivven.metadata.v1.NodeState
 	(MinimumRule)(0),              // 1: rivven.metadata.v1.MinimumRule
@@ -5285,59 +5380,60 @@ var file_ringactor_metadata_metadata_proto_goTypes = []any{
 	(*CancelSplit)(nil),           // 35: rivven.metadata.v1.CancelSplit
 	(*PreferLeader)(nil),          // 36: rivven.metadata.v1.PreferLeader
 	(*SetKindHome)(nil),           // 37: rivven.metadata.v1.SetKindHome
-	(*SetConfig)(nil),             // 38: rivven.metadata.v1.SetConfig
-	(*Batch)(nil),                 // 39: rivven.metadata.v1.Batch
-	(*Noop)(nil),                  // 40: rivven.metadata.v1.Noop
-	(*NodeChanged)(nil),           // 41: rivven.metadata.v1.NodeChanged
-	(*TopicChanged)(nil),          // 42: rivven.metadata.v1.TopicChanged
-	(*PartitionChanged)(nil),      // 43: rivven.metadata.v1.PartitionChanged
-	(*KindChanged)(nil),           // 44: rivven.metadata.v1.KindChanged
-	(*KindPartitionChanged)(nil),  // 45: rivven.metadata.v1.KindPartitionChanged
-	(*ConfigChanged)(nil),         // 46: rivven.metadata.v1.ConfigChanged
-	(*BatchApplied)(nil),          // 47: rivven.metadata.v1.BatchApplied
-	(*TopicView)(nil),             // 48: rivven.metadata.v1.TopicView
-	(*GetTopic)(nil),              // 49: rivven.metadata.v1.GetTopic
-	(*ListTopics)(nil),            // 50: rivven.metadata.v1.ListTopics
-	(*TopicList)(nil),             // 51: rivven.metadata.v1.TopicList
-	(*KindView)(nil),              // 52: rivven.metadata.v1.KindView
-	(*GetKind)(nil),               // 53: rivven.metadata.v1.GetKind
-	(*ListKinds)(nil),             // 54: rivven.metadata.v1.ListKinds
-	(*KindList)(nil),              // 55: rivven.metadata.v1.KindList
-	(*ListNodes)(nil),             // 56: rivven.metadata.v1.ListNodes
-	(*NodeList)(nil),              // 57: rivven.metadata.v1.NodeList
-	(*GetConfig)(nil),             // 58: rivven.metadata.v1.GetConfig
-	(*ListConfig)(nil),            // 59: rivven.metadata.v1.ListConfig
-	(*ConfigList)(nil),            // 60: rivven.metadata.v1.ConfigList
-	(*GetDigest)(nil),             // 61: rivven.metadata.v1.GetDigest
-	(*StateDigest)(nil),           // 62: rivven.metadata.v1.StateDigest
-	(*GetExport)(nil),             // 63: rivven.metadata.v1.GetExport
-	(*Export)(nil),                // 64: rivven.metadata.v1.Export
-	(*UseTransactions)(nil),       // 65: rivven.metadata.v1.UseTransactions
-	(*SnapshotEnd)(nil),           // 66: rivven.metadata.v1.SnapshotEnd
-	(*PartitionMove)(nil),         // 67: rivven.metadata.v1.PartitionMove
-	(*Handover)(nil),              // 68: rivven.metadata.v1.Handover
-	(*Copy)(nil),                  // 69: rivven.metadata.v1.Copy
-	(*CopyID)(nil),                // 70: rivven.metadata.v1.CopyID
-	(*Recovery)(nil),              // 71: rivven.metadata.v1.Recovery
-	(*Search)(nil),                // 72: rivven.metadata.v1.Search
-	(*LogEnd)(nil),                // 73: rivven.metadata.v1.LogEnd
-	(*anypb.Any)(nil),             // 74: google.protobuf.Any
-	(*Coordination)(nil),          // 75: rivven.metadata.v1.Coordination
-	(*Lease)(nil),                 // 76: rivven.metadata.v1.Lease
-	(*Claim)(nil),                 // 77: rivven.metadata.v1.Claim
-	(*DeletedTopic)(nil),          // 78: rivven.metadata.v1.DeletedTopic
+	(*AcceptTypes)(nil),           // 38: rivven.metadata.v1.AcceptTypes
+	(*SetConfig)(nil),             // 39: rivven.metadata.v1.SetConfig
+	(*Batch)(nil),                 // 40: rivven.metadata.v1.Batch
+	(*Noop)(nil),                  // 41: rivven.metadata.v1.Noop
+	(*NodeChanged)(nil),           // 42: rivven.metadata.v1.NodeChanged
+	(*TopicChanged)(nil),          // 43: rivven.metadata.v1.TopicChanged
+	(*PartitionChanged)(nil),      // 44: rivven.metadata.v1.PartitionChanged
+	(*KindChanged)(nil),           // 45: rivven.metadata.v1.KindChanged
+	(*KindPartitionChanged)(nil),  // 46: rivven.metadata.v1.KindPartitionChanged
+	(*ConfigChanged)(nil),         // 47: rivven.metadata.v1.ConfigChanged
+	(*BatchApplied)(nil),          // 48: rivven.metadata.v1.BatchApplied
+	(*TopicView)(nil),             // 49: rivven.metadata.v1.TopicView
+	(*GetTopic)(nil),              // 50: rivven.metadata.v1.GetTopic
+	(*ListTopics)(nil),            // 51: rivven.metadata.v1.ListTopics
+	(*TopicList)(nil),             // 52: rivven.metadata.v1.TopicList
+	(*KindView)(nil),              // 53: rivven.metadata.v1.KindView
+	(*GetKind)(nil),               // 54: rivven.metadata.v1.GetKind
+	(*ListKinds)(nil),             // 55: rivven.metadata.v1.ListKinds
+	(*KindList)(nil),              // 56: rivven.metadata.v1.KindList
+	(*ListNodes)(nil),             // 57: rivven.metadata.v1.ListNodes
+	(*NodeList)(nil),              // 58: rivven.metadata.v1.NodeList
+	(*GetConfig)(nil),             // 59: rivven.metadata.v1.GetConfig
+	(*ListConfig)(nil),            // 60: rivven.metadata.v1.ListConfig
+	(*ConfigList)(nil),            // 61: rivven.metadata.v1.ConfigList
+	(*GetDigest)(nil),             // 62: rivven.metadata.v1.GetDigest
+	(*StateDigest)(nil),           // 63: rivven.metadata.v1.StateDigest
+	(*GetExport)(nil),             // 64: rivven.metadata.v1.GetExport
+	(*Export)(nil),                // 65: rivven.metadata.v1.Export
+	(*UseTransactions)(nil),       // 66: rivven.metadata.v1.UseTransactions
+	(*SnapshotEnd)(nil),           // 67: rivven.metadata.v1.SnapshotEnd
+	(*PartitionMove)(nil),         // 68: rivven.metadata.v1.PartitionMove
+	(*Handover)(nil),              // 69: rivven.metadata.v1.Handover
+	(*Copy)(nil),                  // 70: rivven.metadata.v1.Copy
+	(*CopyID)(nil),                // 71: rivven.metadata.v1.CopyID
+	(*Recovery)(nil),              // 72: rivven.metadata.v1.Recovery
+	(*Search)(nil),                // 73: rivven.metadata.v1.Search
+	(*LogEnd)(nil),                // 74: rivven.metadata.v1.LogEnd
+	(*anypb.Any)(nil),             // 75: google.protobuf.Any
+	(*Coordination)(nil),          // 76: rivven.metadata.v1.Coordination
+	(*Lease)(nil),                 // 77: rivven.metadata.v1.Lease
+	(*Claim)(nil),                 // 78: rivven.metadata.v1.Claim
+	(*DeletedTopic)(nil),          // 79: rivven.metadata.v1.DeletedTopic
 }
 var file_ringactor_metadata_metadata_proto_depIdxs = []int32{
 	0,  // 0: rivven.metadata.v1.Node.state:type_name -> rivven.metadata.v1.NodeState
 	5,  // 1: rivven.metadata.v1.Topic.settings:type_name -> rivven.metadata.v1.TopicSetting
 	1,  // 2: rivven.metadata.v1.Topic.minimum_rule:type_name -> rivven.metadata.v1.MinimumRule
-	67, // 3: rivven.metadata.v1.Partition.move:type_name -> rivven.metadata.v1.PartitionMove
-	68, // 4: rivven.metadata.v1.Partition.handover:type_name -> rivven.metadata.v1.Handover
-	69, // 5: rivven.metadata.v1.Partition.copies:type_name -> rivven.metadata.v1.Copy
-	70, // 6: rivven.metadata.v1.Partition.source:type_name -> rivven.metadata.v1.CopyID
-	71, // 7: rivven.metadata.v1.Partition.recovery:type_name -> rivven.metadata.v1.Recovery
-	72, // 8: rivven.metadata.v1.Partition.search:type_name -> rivven.metadata.v1.Search
-	73, // 9: rivven.metadata.v1.Partition.found:type_name -> rivven.metadata.v1.LogEnd
+	68, // 3: rivven.metadata.v1.Partition.move:type_name -> rivven.metadata.v1.PartitionMove
+	69, // 4: rivven.metadata.v1.Partition.handover:type_name -> rivven.metadata.v1.Handover
+	70, // 5: rivven.metadata.v1.Partition.copies:type_name -> rivven.metadata.v1.Copy
+	71, // 6: rivven.metadata.v1.Partition.source:type_name -> rivven.metadata.v1.CopyID
+	72, // 7: rivven.metadata.v1.Partition.recovery:type_name -> rivven.metadata.v1.Recovery
+	73, // 8: rivven.metadata.v1.Partition.search:type_name -> rivven.metadata.v1.Search
+	74, // 9: rivven.metadata.v1.Partition.found:type_name -> rivven.metadata.v1.LogEnd
 	2,  // 10: rivven.metadata.v1.Kind.type:type_name -> rivven.metadata.v1.KindType
 	9,  // 11: rivven.metadata.v1.KindPartition.replicas:type_name -> rivven.metadata.v1.KindReplica
 	3,  // 12: rivven.metadata.v1.RegisterNode.node:type_name -> rivven.metadata.v1.Node
@@ -5356,19 +5452,19 @@ var file_ringactor_metadata_metadata_proto_depIdxs = []int32{
 	9,  // 25: rivven.metadata.v1.KindReplicas.replicas:type_name -> rivven.metadata.v1.KindReplica
 	9,  // 26: rivven.metadata.v1.MoveKindPartition.replicas:type_name -> rivven.metadata.v1.KindReplica
 	9,  // 27: rivven.metadata.v1.RepairKindPartition.replica:type_name -> rivven.metadata.v1.KindReplica
-	74, // 28: rivven.metadata.v1.Batch.commands:type_name -> google.protobuf.Any
+	75, // 28: rivven.metadata.v1.Batch.commands:type_name -> google.protobuf.Any
 	3,  // 29: rivven.metadata.v1.NodeChanged.node:type_name -> rivven.metadata.v1.Node
-	48, // 30: rivven.metadata.v1.TopicChanged.topic:type_name -> rivven.metadata.v1.TopicView
+	49, // 30: rivven.metadata.v1.TopicChanged.topic:type_name -> rivven.metadata.v1.TopicView
 	6,  // 31: rivven.metadata.v1.PartitionChanged.partition:type_name -> rivven.metadata.v1.Partition
-	52, // 32: rivven.metadata.v1.KindChanged.kind:type_name -> rivven.metadata.v1.KindView
+	53, // 32: rivven.metadata.v1.KindChanged.kind:type_name -> rivven.metadata.v1.KindView
 	8,  // 33: rivven.metadata.v1.KindPartitionChanged.partition:type_name -> rivven.metadata.v1.KindPartition
-	74, // 34: rivven.metadata.v1.BatchApplied.results:type_name -> google.protobuf.Any
+	75, // 34: rivven.metadata.v1.BatchApplied.results:type_name -> google.protobuf.Any
 	4,  // 35: rivven.metadata.v1.TopicView.topic:type_name -> rivven.metadata.v1.Topic
 	6,  // 36: rivven.metadata.v1.TopicView.partitions:type_name -> rivven.metadata.v1.Partition
-	48, // 37: rivven.metadata.v1.TopicList.topics:type_name -> rivven.metadata.v1.TopicView
+	49, // 37: rivven.metadata.v1.TopicList.topics:type_name -> rivven.metadata.v1.TopicView
 	7,  // 38: rivven.metadata.v1.KindView.kind:type_name -> rivven.metadata.v1.Kind
 	8,  // 39: rivven.metadata.v1.KindView.partitions:type_name -> rivven.metadata.v1.KindPartition
-	52, // 40: rivven.metadata.v1.KindList.kinds:type_name -> rivven.metadata.v1.KindView
+	53, // 40: rivven.metadata.v1.KindList.kinds:type_name -> rivven.metadata.v1.KindView
 	3,  // 41: rivven.metadata.v1.NodeList.nodes:type_name -> rivven.metadata.v1.Node
 	10, // 42: rivven.metadata.v1.ConfigList.entries:type_name -> rivven.metadata.v1.ConfigEntry
 	3,  // 43: rivven.metadata.v1.Export.nodes:type_name -> rivven.metadata.v1.Node
@@ -5377,11 +5473,11 @@ var file_ringactor_metadata_metadata_proto_depIdxs = []int32{
 	10, // 46: rivven.metadata.v1.Export.config:type_name -> rivven.metadata.v1.ConfigEntry
 	7,  // 47: rivven.metadata.v1.Export.kinds:type_name -> rivven.metadata.v1.Kind
 	8,  // 48: rivven.metadata.v1.Export.kind_partitions:type_name -> rivven.metadata.v1.KindPartition
-	75, // 49: rivven.metadata.v1.Export.coordination:type_name -> rivven.metadata.v1.Coordination
-	76, // 50: rivven.metadata.v1.Export.leases:type_name -> rivven.metadata.v1.Lease
-	77, // 51: rivven.metadata.v1.Export.claims:type_name -> rivven.metadata.v1.Claim
-	78, // 52: rivven.metadata.v1.Export.deleted_topics:type_name -> rivven.metadata.v1.DeletedTopic
-	65, // 53: rivven.metadata.v1.Export.transactions:type_name -> rivven.metadata.v1.UseTransactions
+	76, // 49: rivven.metadata.v1.Export.coordination:type_name -> rivven.metadata.v1.Coordination
+	77, // 50: rivven.metadata.v1.Export.leases:type_name -> rivven.metadata.v1.Lease
+	78, // 51: rivven.metadata.v1.Export.claims:type_name -> rivven.metadata.v1.Claim
+	79, // 52: rivven.metadata.v1.Export.deleted_topics:type_name -> rivven.metadata.v1.DeletedTopic
+	66, // 53: rivven.metadata.v1.Export.transactions:type_name -> rivven.metadata.v1.UseTransactions
 	54, // [54:54] is the sub-list for method output_type
 	54, // [54:54] is the sub-list for method input_type
 	54, // [54:54] is the sub-list for extension type_name
@@ -5400,14 +5496,14 @@ func file_ringactor_metadata_metadata_proto_init() {
 	file_ringactor_metadata_metadata_proto_msgTypes[13].OneofWrappers = []any{}
 	file_ringactor_metadata_metadata_proto_msgTypes[15].OneofWrappers = []any{}
 	file_ringactor_metadata_metadata_proto_msgTypes[28].OneofWrappers = []any{}
-	file_ringactor_metadata_metadata_proto_msgTypes[35].OneofWrappers = []any{}
+	file_ringactor_metadata_metadata_proto_msgTypes[36].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_metadata_metadata_proto_rawDesc), len(file_ringactor_metadata_metadata_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   64,
+			NumMessages:   65,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -92,17 +92,18 @@ func (s State) listTopics(q *ListTopics) *TopicList {
 }
 
 func (s State) listKinds(q *ListKinds) *KindList {
-	list, partitions := &KindList{}, 0
+	list, partitions, types := &KindList{}, 0, 0
 	for key, k := range treeOf(s.kinds).From(name(q.After)) {
 		if string(key) <= q.After {
 			continue
 		}
-		if len(list.Kinds) == pageSize(q.Limit) || partitions >= maxPagePartitions {
+		if len(list.Kinds) == pageSize(q.Limit) || partitions >= maxPagePartitions || types >= maxPageSettings {
 			list.More = true
 			return list
 		}
 		view := s.kindView(k)
 		list.Kinds = append(list.Kinds, view)
+		types += len(k.AcceptedTypes)
 		partitions += len(view.Partitions)
 	}
 	return list

@@ -316,12 +316,12 @@ var (
 	})
 	ProgramsConflict = declare(Type{
 		Cause: "programs_conflict", ExitCode: 49,
-		Summary: "the programs of the nodes don't fit together",
-		Detail:  "A program that is being deployed can't read what an earlier one stores.",
+		Summary: "a node doesn't serve a kind, because its types conflict",
+		Detail:  "Its program would misread what an earlier one has stored.",
 		Link:    "actors/changing-an-app.md#during-a-deployment",
 		Alert: &Alert{
 			Name: "RivvenProgramsConflict", For: 2 * time.Minute,
-			Description: "A field was renamed or has another type, so the new program can't read what the old one stores.",
+			Description: "A field was renamed or has another type, so the nodes with the new program don't serve the kind.",
 		},
 	})
 	TransactionsTorn = declare(Type{

@@ -1,5 +1,6 @@
 // Package schema describes what the kinds of a program store, and compares two such descriptions. CheckSchema
-// keeps one in a file, and nodes send theirs to each other and to the command "deploy check".
+// keeps one in a file, and nodes send theirs to each other and to the command "deploy check". The metadata
+// keeps those that each kind has accepted.
 package schema
 
 import (
@@ -22,6 +23,15 @@ type Programs struct {
 	Programs []Program `json:"programs"`
 	// Unknown lists the nodes that have not described their program.
 	Unknown []uint64 `json:"unknown" openapi:"[]NodeID"`
+	// Accepted lists the kinds whose types the cluster has recorded.
+	Accepted []AcceptedOfKind `json:"accepted,omitempty"`
+}
+
+// AcceptedOfKind has the versions of a kind's types that the cluster has accepted.
+type AcceptedOfKind struct {
+	Kind string `json:"kind"`
+	// Types has the versions as the metadata stores them.
+	Types []byte `json:"types"`
 }
 
 // Program is a description that several nodes may share.

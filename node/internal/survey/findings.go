@@ -9,6 +9,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/ledger"
 	"github.com/hupe1980/rivven-cluster/internal/status/finding"
+	"github.com/hupe1980/rivven-cluster/internal/status/schema"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 )
@@ -28,7 +29,7 @@ func (v *View) findings() []client.Finding {
 	if !v.local.Joined || v.local.Stopping {
 		return nil
 	}
-	return slices.Concat(v.replicaFindings(), v.lostFindings(), v.stateFindings(), v.leaderFindings(), v.splitFindings(), v.topicFindings(), v.programFindings(), v.tokenFindings(), v.ledgerFindings(), v.reportedFindings())
+	return slices.Concat(v.replicaFindings(), v.lostFindings(), v.stateFindings(), v.leaderFindings(), v.splitFindings(), v.topicFindings(), v.tokenFindings(), v.ledgerFindings(), v.reportedFindings())
 }
 
 func groupCount(n int) string { return plural.Of(n, "group") }
@@ -175,6 +176,8 @@ func (v *View) leaderFindings() []client.Finding {
 		step := fmt.Sprintf("start nodes with a program that has the kind %s, or delete the kind if it is no longer needed", g.Kind.GetName())
 		if g.Kind.GetName() == ledger.KindName {
 			step = "start nodes that store topics, because only those run the ledger of transactions"
+		} else if g.leader.node.program != nil && schema.Find(g.leader.node.program.kinds, g.Kind.GetName()) != nil {
+			step = cmp.Or(v.conflicted(), step) // deleting the kind would be bad advice
 		}
 		out = append(out, client.Finding{
 			Cause:    client.CauseKindUnserved,

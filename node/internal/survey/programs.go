@@ -11,9 +11,8 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/status/finding"
 	"github.com/hupe1980/rivven-cluster/internal/status/schema"
-	"github.com/hupe1980/rivven-cluster/node/client"
-	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
@@ -82,11 +81,16 @@ func (v *View) addProgram(n *node, p *Program, own *ownProgram) {
 	slices.SortStableFunc(v.programs, func(a, b *program) int { return cmp.Compare(b.uptimeMs, a.uptimeMs) })
 }
 
-// Programs returns the programs that the nodes run.
+// Programs returns the programs that the nodes run, and the types that the kinds have accepted.
 func (v *View) Programs() schema.Programs {
 	out := schema.Programs{Programs: []schema.Program{}, Unknown: v.nodesWith(nil)}
 	for _, p := range v.programs {
 		out.Programs = append(out.Programs, schema.Program{Nodes: v.nodesWith(p), Kinds: p.kinds})
+	}
+	for _, k := range v.Kinds {
+		if types := k.GetKind().GetAcceptedTypes(); len(types) > 0 {
+			out.Accepted = append(out.Accepted, schema.AcceptedOfKind{Kind: k.GetKind().GetName(), Types: types})
+		}
 	}
 	return out
 }
@@ -101,42 +105,14 @@ func (v *View) nodesWith(p *program) []uint64 {
 	return ids
 }
 
-// programFindings compares each program with those that have run for longer, as "deploy check" would have.
-func (v *View) programFindings() (out []client.Finding) {
-	all := v.Programs().Programs
-	for i, next := range all {
-		for _, old := range all[:i] {
-			kinds, example := v.misfits(old, next)
-			if len(kinds) == 0 {
-				continue
+// conflicted names a node that doesn't serve a kind because of its types. That ends a rolling deployment at its first node.
+func (v *View) conflicted() string {
+	for _, n := range v.nodes {
+		for _, p := range n.problems {
+			if p.Cause == finding.ProgramsConflict.Cause {
+				return fmt.Sprintf("node %d: %s: %s", n.id, clip(p.Message), clip(p.NextStep))
 			}
-			out = append(out, client.Finding{
-				Cause: client.CauseProgramsConflict, Nodes: next.Nodes, Kinds: kinds,
-				Message:  fmt.Sprintf("the program of %s can't read what that of %s stores, such as in kind %s", plural.Nodes(next.Nodes), plural.Nodes(old.Nodes), clip(example)),
-				NextStep: `stop the deployment, and run "deploy check" with the new program; roll it back unless the change is intended`,
-			})
 		}
 	}
-	return out
-}
-
-// misfits returns the kinds that next would misread. The example names a field only for those who may read states.
-func (v *View) misfits(old, next schema.Program) (kinds []string, example string) {
-	for i := range old.Kinds {
-		now := schema.Find(next.Kinds, old.Kinds[i].Name)
-		if now == nil {
-			continue
-		}
-		changes := schema.Compare(&old.Kinds[i], now)
-		first := slices.IndexFunc(changes, func(c schema.Change) bool { return c.Breaks() })
-		if first < 0 {
-			continue
-		}
-		text := now.Name
-		if v.mayRead != nil && v.mayRead(now.Name) {
-			text += ": " + changes[first].String()
-		}
-		kinds, example = append(kinds, clip(now.Name)), cmp.Or(example, text)
-	}
-	return kinds, example
+	return ""
 }

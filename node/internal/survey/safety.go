@@ -108,11 +108,13 @@ func (v *View) Redundancy() *client.Redundancy {
 		first := groups[max(slices.IndexFunc(groups, (*Group).isDown), 0)]
 		return fmt.Sprintf("%d of %d groups have their replicas, but not %s", len(v.Groups)-len(groups), len(v.Groups), first.example())
 	}
+	conflict := v.conflicted()
 	return &client.Redundancy{
 		Groups:          Count(v.Groups),
 		TopicPartitions: partitionCounts(v.tracked...),
-		Missing:         cmp.Or(missing((*Group).isIncomplete), v.missingOfTopics((*trackedPartition).isIncomplete)),
+		Missing:         cmp.Or(conflict, missing((*Group).isIncomplete), v.missingOfTopics((*trackedPartition).isIncomplete)),
 		MissingOnRunningNodes: cmp.Or(
+			conflict,
 			missing(func(g *Group) bool { return g.isIncomplete() && !g.lacksOnlyAbsentNodes() }),
 			v.missingOfTopics(func(p *trackedPartition) bool { return p.isIncomplete() && !p.lacksOnlyAbsentNodes() }),
 		),

@@ -11,8 +11,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
+	"github.com/hupe1980/rivven-cluster/internal/status/schema"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit"
 )
 
@@ -58,12 +61,12 @@ type walletCluster struct {
 
 const walletKeys = 9
 
-func playWallets(t *testing.T, script func(*walletCluster)) {
+func playWallets(t *testing.T, script func(*walletCluster), others ...ringactor.Kind) {
 	t.Parallel()
 	testkit.Run(t, testkit.Scenario{Vary: func(_ *rand.Rand, s *testkit.Scenario) {
 		c := &walletCluster{programs: map[int]walletProgram{1: inCents, 2: inCents, 3: inCents}}
 		s.Nodes, s.For = 3, time.Millisecond
-		s.KindsOf = func(id int) []ringactor.Kind { return []ringactor.Kind{c.programs[id].kind} }
+		s.KindsOf = func(id int) []ringactor.Kind { return append([]ringactor.Kind{c.programs[id].kind}, others...) }
 		s.Setup = func(w *testkit.World) {
 			c.World = w
 			formed(w)
@@ -122,6 +125,7 @@ func TestScenarioAnEmptyDirectoryLearnsTheAcceptedTypes(t *testing.T) {
 		c.Node(3).Restart()
 		c.RunFor(2 * time.Minute)
 		c.expect("the old nodes serve all partitions", 0, nil)
+		c.Require("the new node has joined", c.View().Table().Node(3).GetReplica() == c.Node(3).Replica(), "it is %v", c.View().Table().Node(3))
 		c.deploy(renamed, 1, 2)
 		c.expect("no node serves the kind", 0, ringactor.ErrUnavailable)
 	})
@@ -133,5 +137,47 @@ func TestScenarioTypesThatWereAcceptedStayAllowed(t *testing.T) {
 		c.deploy(renamed, 1, 2, 3) // which now only removes a field
 		c.deploy(inCents, 1, 2, 3)
 		c.expect("the first program serves the kind again", 0, nil)
+	})
+}
+
+// acceptTypes does what "kinds update --accept-types" does.
+func acceptTypes(w *testkit.World, kind ringactor.Kind) {
+	k := w.View().Table().Kind(kind.Name)
+	accepted, err := schema.DecodeAccepted(k.GetAcceptedTypes())
+	w.Require("the accepted types can be read", err == nil, "%v", err)
+	accepted = accepted.With(schema.Find(ringactor.InspectProgram([]ringactor.Kind{kind}), kind.Name))
+	proposeThrough(w, w.Node(1), &metadata.AcceptTypes{Name: k.Name, Id: k.Id, Revision: k.TypesRevision, Types: accepted.Encode()})
+	w.RunFor(10 * time.Second)
+}
+
+// The tags of such a node have no room for its kinds, so it withdraws one in its report to the controller.
+func TestScenarioANodeWithManyKindsWithdrawsAConflictingOne(t *testing.T) {
+	var others []ringactor.Kind
+	for i := range metadata.MaxNodeKinds + 1 {
+		others = append(others, ringactor.Define[int](fmt.Sprint("other-", i), ringactor.Partitions(1)).Kind)
+	}
+	playWallets(t, func(c *walletCluster) {
+		runs := func() int { return len(c.View().Table().Node(1).GetKinds()) - len(others) }
+		c.deploy(renamed, 1)
+		c.expect("the old nodes serve all partitions", 0, nil)
+		c.Require("the node has withdrawn one kind", runs() == 0, "it runs %d further kinds", runs())
+		acceptTypes(c.World, renamed.kind)
+		c.Require("the node announces the kind again", runs() == 1, "it runs %d further kinds", runs())
+	}, others...)
+}
+
+func TestScenarioTypesAreRecordedWhenAnUpgradeEnds(t *testing.T) {
+	playPrograms(t, nil, func(w *testkit.World, deploy func(...ringactor.Kind)) {
+		old := &metadata.Node{NodeId: 9, Replica: 9, Generation: 1, Address: "n9:9093", FeatureLevel: featurelevel.AcceptedTypes - 1}
+		proposeThrough(w, w.Node(1), &metadata.RegisterNode{Node: old})
+		deploy(inCents.kind)
+		c := &walletCluster{w, map[int]walletProgram{1: inCents}}
+		c.expect("the kind is served during the upgrade", 500, nil)
+		w.Require("nothing new is stored during the upgrade", w.View().Table().Kind("wallet").TypesRevision == 0, "it has types")
+		proposeThrough(w, w.Node(1), &metadata.DeregisterNode{NodeId: 9, Generation: 1})
+		c.expect("the kind is served after the upgrade", 0, nil)
+		deploy(renamed.kind)
+		c.programs[1] = renamed
+		c.expect("no node serves the kind", 0, ringactor.ErrUnavailable)
 	})
 }

@@ -122,6 +122,7 @@ func TestScenarioAProgramThatDoesNotFitUsesNoAttempts(t *testing.T) {
 		w.RunFor(10 * time.Second)
 		deploy(jobs.With(misreads))
 		deploy(jobs.With(fits))
+		acceptTypes(w, jobs.With(fits)) // they conflict with those of the program before
 		w.RunFor(15 * time.Second)
 		got, err := start.Request(context.Background(), w.Node(1), "a", "")
 		w.Require("the second attempt succeeds", got == "2 false", "%q, %v", got, err)

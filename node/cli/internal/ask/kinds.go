@@ -150,21 +150,25 @@ func (a kindCommands) update(o *command.Connection) *cobra.Command {
 	var update client.KindUpdate
 	var autoSplit bool
 	c := &cobra.Command{
-		Use: "update NAME", Short: "Change the replicas of a kind, or whether it splits by itself", Args: cobra.ExactArgs(1),
+		Use: "update NAME", Short: "Change the replicas of a kind, its splitting, or the types it accepts", Args: cobra.ExactArgs(1),
 		Long: `Change the number of replicas of each partition of a kind while it runs. The
 command returns at once; "wait" returns when the partitions have them. With
 fewer nodes than replicas, a partition has one on each node. The number in the
 app's code counts only when the kind is created.
 
 With --auto-split, the partitions of a durable kind split when they are large or
-busy. --auto-split=false ends that.`,
+busy. --auto-split=false ends that.
+
+A node doesn't serve a kind if its program would misread the stored data, as
+after a field was renamed. --accept-types lets the nodes that run such a program
+now serve it anyway. Renamed fields then read as zero, so save a backup first.`,
 	}
 	c.RunE = o.Asking(func(ctx context.Context, cluster *client.Client, args []string) error {
 		if c.Flags().Changed("auto-split") {
 			update.AutoSplit = &autoSplit
 		}
-		if update.ReplicationFactor == 0 && (update.AutoSplit == nil || c.Flags().Changed("replicas")) {
-			return command.Usage("give the number of replicas with --replicas, at least 1, or give --auto-split")
+		if update.ReplicationFactor == 0 && (update.AutoSplit == nil && !update.AcceptTypes || c.Flags().Changed("replicas")) {
+			return command.Usage("give the number of replicas with --replicas, at least 1, or give --auto-split or --accept-types")
 		}
 		kind, err := cluster.UpdateKind(ctx, args[0], update)
 		if err != nil {
@@ -177,10 +181,14 @@ busy. --auto-split=false ends that.`,
 			if update.AutoSplit != nil {
 				fmt.Fprintf(b, "kind %s splits %s\n", kind.Name, whenItSplits(kind.AutoSplit))
 			}
+			if update.AcceptTypes {
+				fmt.Fprintf(b, "kind %s accepts the types of all running nodes\n", kind.Name)
+			}
 		})
 	})
 	c.Flags().Uint32Var(&update.ReplicationFactor, "replicas", 0, "replicas of each partition")
 	c.Flags().BoolVar(&autoSplit, "auto-split", false, "split partitions that are large or busy")
+	c.Flags().BoolVar(&update.AcceptTypes, "accept-types", false, "serve the kind with types that misread its stored data")
 	return c
 }
 

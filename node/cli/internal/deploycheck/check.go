@@ -157,13 +157,22 @@ type kindCheck struct {
 	name string
 	data client.Durable
 	next *schema.Kind   // nil if the program lacks it
-	old  []*schema.Kind // in the running programs
+	old  []*schema.Kind // in the running programs that may serve it
+
+	accepted schema.Accepted
 }
 
 func (c *check) forKind(name string) *kindCheck {
 	k := &kindCheck{check: c, name: name, data: c.api.Durable(name), next: schema.Find(c.own, name)}
+	for _, stored := range c.running.Accepted {
+		if stored.Kind == name {
+			var err error
+			k.accepted, err = schema.DecodeAccepted(stored.Types)
+			k.tried("accepted types", err)
+		}
+	}
 	for _, p := range c.running.Programs {
-		if old := schema.Find(p.Kinds, name); old != nil {
+		if old := schema.Find(p.Kinds, name); old != nil && len(k.accepted.Conflicts(old)) == 0 {
 			k.old = append(k.old, old)
 		}
 	}
@@ -188,7 +197,8 @@ func (k *kindCheck) run(ctx context.Context, kindType string) {
 	case isDurable && isUnserved && k.next == nil:
 		k.say(Warning, "neither this program nor a running one has the kind. Delete it if you no longer need its data.")
 	case isDurable && isUnserved && k.next.Durable:
-		k.say(Unchecked, "no node runs the kind at the moment, so neither its types nor its data can be read.")
+		k.checkAccepted()
+		k.say(Unchecked, "no node runs the kind at the moment, so its data can't be read.")
 	case k.next == nil && isDurable:
 		k.tried("figures", k.checkGone(ctx))
 	case k.next == nil:
@@ -198,6 +208,7 @@ func (k *kindCheck) run(ctx context.Context, kindType string) {
 	case kindType == "machine":
 		k.say(Unchecked, "a state machine doesn't describe its commands and snapshots.")
 	case isDurable:
+		k.checkAccepted()
 		k.checkTypes()
 		k.checkData(ctx)
 	}

@@ -22,8 +22,8 @@ func (k *kindCheck) checkTypes() {
 		switch {
 		case old.TooLarge:
 			k.say(Unchecked, "its types were not compared, because the description of the running program is larger than %d MiB.", schema.MaxBytes>>20)
-		case formatOf(old) != formatOf(k.next):
-			k.say(Error, "it stores %s, and this program expects %s. Give the new kind another name.", formatOf(old), formatOf(k.next))
+		case old.Format() != k.next.Format():
+			k.say(Error, "%v", schema.Conflicts(old, k.next)[0])
 		default:
 			k.checkRetention(old.Keeps)
 			changes := schema.Compare(old, k.next)
@@ -40,14 +40,11 @@ func (k *kindCheck) checkTypes() {
 	}
 }
 
-func formatOf(k *schema.Kind) string {
-	switch {
-	case k.Workflow:
-		return "the runs of a workflow"
-	case k.Version > 0:
-		return "plain Go values"
+// checkAccepted reports why the nodes would refuse to serve the kind with this program.
+func (k *kindCheck) checkAccepted() {
+	for _, conflict := range k.accepted.Conflicts(k.next) {
+		k.say(Error, "%v", conflict)
 	}
-	return "protobuf messages"
 }
 
 func (k *kindCheck) judge(c *schema.Change) {

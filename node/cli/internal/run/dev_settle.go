@@ -171,8 +171,12 @@ func (c *cluster) printOnce(ctx context.Context, a program) error {
 // waitSettled waits until the cluster has settled. It returns the last status, and an error if ctx ended before.
 func (c *cluster) waitSettled(ctx context.Context) (*client.Status, error) {
 	var last *client.Status
+	hasTold := false
 	for {
 		status, err := c.client.Status(ctx)
+		if !hasTold {
+			hasTold = c.printConflict(status)
+		}
 		if err == nil {
 			last = status
 			if err = c.checkSettled(status); err == nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/status/schema"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/logsettings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/topichost"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -35,6 +36,7 @@ type Config struct {
 	Kinds             []Kind
 	LimitFaults       []error // what is wrong with the limits that the kinds share
 	Servers           Servers
+	Program           func() []schema.Kind          // describes the app's kinds that have types; may be nil
 	OpenStandIn       func(partition.Group) Replica // for the durable kinds that are not among Kinds; may be nil
 	CheckTags         func(map[string]string) error
 	TopicKinds        []topichost.ActorKind

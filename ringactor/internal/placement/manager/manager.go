@@ -56,6 +56,7 @@ type manager struct {
 	controller controller
 	requests   topicRequests
 	groups     kindGroups
+	types      typeCheck
 	actors     topicActors
 	exits      exitWatch
 	links      linkWatch
@@ -79,6 +80,7 @@ func newManager(cfg Config, opened *openedReplicas) *manager {
 	m.controller = controller{m: m, retryDelay: planRetries.Min, kinds: newKindPlanner(m), tracked: topicelections.NewPlanner()}
 	m.requests = topicRequests{m: m}
 	m.groups = kindGroups{m: m, opened: opened, servers: map[string]*server{}, comparedKinds: map[string]uint64{}}
+	m.types = typeCheck{m: m, verdicts: map[string]verdict{}}
 	m.actors = topicActors{m: m, creating: map[string]bool{}}
 	m.exits = exitWatch{m: m}
 	m.links = newLinkWatch(m)
@@ -209,6 +211,7 @@ func (m *manager) onTick(ctx actor.Context) {
 	m.groups.update(ctx, m.ticks%groupsRenewalTicks == 0)
 	m.groups.retryServers(ctx)
 	m.groups.raiseReplicas(ctx)
+	m.types.record(ctx)
 	m.reporter.announce(ctx)
 	m.links.onTick(ctx)
 	m.rooms.onTick(ctx)

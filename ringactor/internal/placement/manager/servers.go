@@ -40,6 +40,7 @@ type Routes interface {
 type Replica struct {
 	Machine func() consensus.Machine
 	Server  *actor.Props   // nil if the kind needs no server
+	StandIn *actor.Props   // runs in place of Server if the program's types conflict; may be nil
 	Durable DurableReplica // nil for other types of kinds
 	// Retire makes the server hand its partition over when the node drains. It is nil if the server keeps running.
 	Retire func(ctx actor.Context, server *actor.PID, done func(any, error))

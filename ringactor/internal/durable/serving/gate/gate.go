@@ -69,6 +69,8 @@ type Gate struct {
 	Share *keymap.Share
 	// StandIn and AppPaused describe the leader, and cause [Unserved] and [AppPaused].
 	StandIn, AppPaused bool
+	// TypesConflict says why the leader is a stand-in although its program has the kind.
+	TypesConflict bool
 }
 
 // Judge returns the first of the entrance's conditions that holds for a key, or [Open] if none does. For the key "" it
@@ -120,6 +122,10 @@ func (g Gate) Refusal(c Condition, of partition.Group, key string) *partition.Fa
 	case Unserved:
 		reason, text = protocol.ReasonUnserved, fmt.Sprintf(
 			"partition %d of kind %q has live replicas, but none of them runs the kind, so the request had no effect: deploy a program that has it", of.Partition, of.Kind)
+		if g.TypesConflict {
+			text = fmt.Sprintf(`the nodes' program would misread what kind %[1]q stores, so the request had no effect: roll it back, `+
+				`correct its types as "deploy check" says, or run "rivven-node kinds update %[1]s --accept-types"`, of.Kind)
+		}
 	case Paused:
 		what := fmt.Sprintf("kind %q", of.Kind)
 		if pauses.Of(g.Tx, key).GetKey() != "" {

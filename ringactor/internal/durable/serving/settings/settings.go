@@ -74,6 +74,8 @@ type Settings struct {
 	// StandIn says that this node's program lacks the kind. There is no handler, and the server only finishes
 	// transactions that have already begun.
 	StandIn bool
+	// TypesConflict is set with StandIn if the program has the kind, but would misread its data.
+	TypesConflict bool
 }
 
 // Workflow holds the settings that package workflow adds to its kinds. It is zero for other kinds.

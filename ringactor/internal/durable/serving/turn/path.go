@@ -22,7 +22,10 @@ func (v Verdict) IsOpen() bool { return v.Condition == gate.Open }
 
 // Gate returns the gate, which says whether a key has moved, is paused or is locked, for a given state of the partition.
 func (p *Partition) Gate(tx *store.Tx, share *keymap.Share) gate.Gate {
-	return gate.Gate{Tx: tx, Share: share, StandIn: p.Settings.StandIn, AppPaused: p.AppPaused && p.hasAppCode()}
+	return gate.Gate{
+		Tx: tx, Share: share,
+		StandIn: p.Settings.StandIn, TypesConflict: p.Settings.TypesConflict, AppPaused: p.AppPaused && p.hasAppCode(),
+	}
 }
 
 // hasAppCode is false for the kinds of unique values and of consumers' cursors, whose handlers are the runtime's own.
