@@ -47,7 +47,7 @@ func exchangeWithTopics(t *testing.T, judge func(operation, base string, r reque
 		}
 	}
 	for _, bad := range [][2]string{
-		{update, `{}`}, {update, `{"min_in_sync":4}`}, {update, `{"min_in_sync":0,"unclean_election":true}`}, {update, `{"replication_factor":-1}`},
+		{update, `{}`}, {update, `{"min_in_sync":4}`}, {update, `{"replication_factor":0,"unclean_election":true}`}, {update, `{"replication_factor":-1}`},
 		{grow, `{}`}, {grow, `{"total":100001}`}, {track, `{}`}, {track, `{"sources":[1]}`}, {track, `{"sources":[1,9]}`},
 		{reassign, `{}`}, {reassign, `{"nodes":[1,2]}`}, {reassign, `{"nodes":[1,2,2]}`}, {reassign, `{"nodes":[1,2,9]}`},
 		{cancel, ""}, {elect, `{"node":9}`}, {elect, `{"accept_loss":"yes"}`},

@@ -59,7 +59,7 @@ func TestKafkaGroupsAreShownAndReset(t *testing.T) {
 	})
 
 	t.Setenv("RIVVEN_SERVER", shop.AdminAddress())
-	expect("topics delete orders", 0, "is deleted")
+	expect("topics delete orders --accept-loss", 0, "is deleted")
 	expect("topics create orders --partitions 2 --replication-factor 1", 0, "orders")
 	expect("consumers list", 0, "new Empty 0 0 -")
 }

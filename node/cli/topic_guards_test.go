@@ -64,7 +64,7 @@ func TestProtectedTopicIsNotDeleted(t *testing.T) {
 	expect("topics delete orders --dry-run", cli.ExitUsage, "is protected")
 	expect("topics delete orders --accept-loss", cli.ExitUsage, "is protected")
 	expect("topics update orders --set log.protected=yes", cli.ExitUsage, "want true or false")
-	expect("topics update orders --unset log.protected", 0)
+	expect("topics update orders --set log.protected=false", 0)
 	expect("topics delete orders --dry-run", 0, unreadEvent, "would be deleted")
 	expect("topics delete orders --accept-loss", 0, "is deleted")
 

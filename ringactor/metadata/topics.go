@@ -136,7 +136,7 @@ func (s *transition) deleteTopic(c *DeleteTopic) (proto.Message, error) {
 		return nil, err
 	}
 	if old.isProtected() {
-		return nil, refuse(ReasonInvalid, "topic %q is protected: to delete it, first remove its setting log.protected", old.Name)
+		return nil, refuse(ReasonInvalid, "topic %q is protected: to delete it, first set log.protected to false", old.Name)
 	}
 	last := old.Assigned
 	if old.isComplete() {

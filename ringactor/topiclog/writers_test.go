@@ -30,7 +30,7 @@ func (c *cluster) expectRepeat(stamp topiclog.Stamp, want topiclog.Cursor) {
 
 func (c *cluster) appendMiB(count int) (last topiclog.Cursor) {
 	for i := range count {
-		last = c.append(c.leader("orders"), "orders", numbered(i, storage.MaxBytes))
+		last = c.append(c.leader("orders"), "orders", numbered(i, storage.MaxBytes-1))
 	}
 	return last
 }
