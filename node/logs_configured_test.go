@@ -58,9 +58,9 @@ func TestConfiguredLogsRunBesideTheAppsOwn(t *testing.T) {
 	start(config.Logs{Topics: "*"}, node.WithAppPaused())
 	expect("earlier", "", "")
 	expect("orders", "events", "ann")
-	expect("own", "own", "")
+	expect("own", "own", "ann")
 	start(config.Logs{Topics: "own-*", Dir: "unused"})
-	expect("own-orders", "own", "")
+	expect("own-orders", "own", "ann")
 	start(config.Logs{Topics: "in*", Dir: "logs"})
 	expect("invoices", "logs", "ann")
 }

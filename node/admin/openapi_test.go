@@ -212,7 +212,7 @@ func TestEveryCodeIsDocumented(t *testing.T) {
 			t.Errorf("code %s has no status of its own", code)
 		}
 	}
-	if len(documented) != 30 {
+	if len(documented) != 31 {
 		t.Errorf("%d codes are documented", len(documented))
 	}
 }

@@ -143,7 +143,7 @@ cluster:
     # If a client asks for a topic that doesn't exist, it is created with so many partitions. Default: it is refused.
     # create_partitions: 6
     # With "clean", a new topic with cleanup.policy=compact,delete is compacted and has a retention, as in Kafka.
-    # With "expire", it has only the retention. Default: "expire".
+    # With "expire", it has only the retention, and takes records above 1 MiB. Default: "clean".
     # compact_delete: clean
 
   backup:
