@@ -44,7 +44,6 @@ func TestKafkaGroupsAreShownAndReset(t *testing.T) {
 	expect("consumers delete brief", cli.ExitNotFound, `no group "brief"`)
 	expect("topics trim orders --all --dry-run", 0, `"shipping" hasn't handled 1 event`)
 	expect("topics delete orders --dry-run", 0, `"`+idle+`" hasn't handled 2 events`)
-	expect("topics elect orders 0 --accept-loss", 0, `Stop the consumers of "`+idle+`", "shipping"`)
 
 	expect("consumers reset "+idle+" --to end --dry-run", 0, "orders 0 - 0 orders 1 1 3", "dry run")
 	expect("consumers describe "+idle, 0, "orders 1 1 2 -")

@@ -51,7 +51,9 @@ func TestCommandsGuardCompactedTopics(t *testing.T) {
 	o.sees("topics describe prices", 0, "KEPT RECORDS")
 	o.sees("topics trim prices --all --dry-run", cli.ExitUsage, "is compacted")
 	o.sees("topics elect prices 0 --accept-loss --dry-run", 0, "can also lack old keys")
-	o.sees("topics add-partitions prices --total 2", 0, "old values stay")
+	o.sees("topics add-partitions prices --total 2", cli.ExitUsage, "old values would stay")
+	o.sees("topics add-partitions prices --total 1", 0, "")
+	o.sees("topics add-partitions prices --total 2 --accept-old-values -o json", 0, `"partition": 1`)
 }
 
 func TestRetentionIsResumedForAllTopics(t *testing.T) {

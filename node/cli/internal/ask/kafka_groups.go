@@ -6,8 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -131,22 +129,4 @@ func (a consumerCommands) resetGroup(ctx context.Context, c *client.Client, name
 			b.WriteString(dryReset)
 		}
 	})
-}
-
-// warnOfReusedOffsets names the groups that read a topic after an accepted loss. Unlike a cursor, an offset has no epoch,
-// so nothing else tells them.
-func (a topicCommands) warnOfReusedOffsets(ctx context.Context, c *client.Client, topic string) {
-	ctx, cancel := context.WithTimeout(ctx, consumersTimeout)
-	defer cancel()
-	groups, _ := kafkaGroups(ctx, c) // the loss is accepted anyway, and the manual has the same advice
-	var names []string
-	for _, g := range groups {
-		if slices.Contains(g.Topics, topic) {
-			names = append(names, strconv.Quote(g.Name))
-		}
-	}
-	if len(names) > 0 {
-		_, _ = fmt.Fprintf(a.Err, "warning: new events may get the offsets of lost ones, and Kafka's clients would skip them. Stop the consumers of %s, "+
-			`and move each group to before the loss with "consumers reset GROUP --topic %s --to TIME".`+"\n", strings.Join(names, ", "), topic)
-	}
 }

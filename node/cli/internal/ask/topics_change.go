@@ -125,18 +125,25 @@ func (a topicCommands) addPartitions(o *command.Connection) *cobra.Command {
 	c := &cobra.Command{
 		Use: "add-partitions NAME --total N", Short: "Add partitions to a topic", Args: cobra.ExactArgs(1),
 		Long: `Add partitions until a topic has N of them, so the command is safe to repeat. No
-data moves to the new partitions, and partitions can't be removed.`,
+data moves to the new partitions, and partitions can't be removed.
+
+In a compacted topic, the keys that move leave their old values behind, so the
+command changes nothing there until you add --accept-old-values.`,
 	}
 	total := c.Flags().Uint32("total", 0, "number of partitions that the topic has afterwards")
+	acceptsOld := c.Flags().Bool("accept-old-values", false, "also add partitions to a compacted topic")
 	command.Must(c.MarkFlagRequired("total"))
 	return a.changing(o, c, func(ctx context.Context, c *client.Client, args []string) error {
-		if err := c.AddPartitions(ctx, args[0], *total); err != nil {
-			return err
+		if !*acceptsOld {
+			t, err := c.Topic(ctx, args[0])
+			if err == nil {
+				err = checkGrowth(t, *total)
+			}
+			if err != nil {
+				return err
+			}
 		}
-		if t, err := c.Topic(ctx, args[0]); err == nil { // otherwise showing the topic reports the error
-			a.warnOfMovedKeys(t)
-		}
-		return nil
+		return c.AddPartitions(ctx, args[0], *total)
 	})
 }
 

@@ -65,10 +65,12 @@ func (a topicCommands) warnOfOldKeys(topics ...client.Topic) {
 		`"status" then reports topic_events_lost.`+"\n", subject)
 }
 
-// warnOfMovedKeys is for a topic that has grown. A tombstone deletes its key only in its own partition.
-func (a topicCommands) warnOfMovedKeys(t *client.Topic) {
-	if isCompacted(t) {
-		_, _ = fmt.Fprintf(a.Err, "warning: topic %s is compacted, and producers now send many keys to other partitions. "+
-			"Their old values stay until you write tombstones to the old partitions.\n", t.Name)
+// checkGrowth refuses to add partitions to a compacted topic, because a tombstone deletes its key only in its own partition.
+func checkGrowth(t *client.Topic, total uint32) error {
+	if !isCompacted(t) || int(total) <= len(t.Partitions) {
+		return nil
 	}
+	return command.Usage("nothing was changed, because topic %q is compacted: producers would send many keys to other "+
+		"partitions, and their old values would stay until you write tombstones to the old ones; "+
+		"copy the records to a larger topic, or add --accept-old-values", t.Name)
 }

@@ -75,9 +75,6 @@ In a compacted topic, a copy that had not caught up can also lack old keys.`,
 				return err
 			}
 		}
-		if election.AcceptLoss {
-			defer a.warnOfReusedOffsets(ctx, c, args[0])
-		}
 		return a.showChanged(ctx, c, args[0], hidden)
 	})
 	return c

@@ -9,7 +9,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
-	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
 
 // offlineTopics returns the tracked topics that have offline partitions, with only those.
@@ -74,9 +73,6 @@ func (a topicCommands) acceptAllLosses(ctx context.Context, c *client.Client, dr
 			report("%s done", plural.Of(count, "partition"))
 		}
 		table.Row(t.Name, len(t.Partitions), empty)
-		if !dryRun && slices.ContainsFunc(t.Partitions, func(p client.Partition) bool { return p.State == string(topic.Offline) }) {
-			a.warnOfReusedOffsets(ctx, c, t.Name) // after a restore, groups that would skip events stop by themselves
-		}
 	}
 	return a.Print(client.Topics{Topics: topics}, func(b *bytes.Buffer) {
 		if count == 0 {
