@@ -28,29 +28,41 @@ const largeLogPartitions = 1000
 type largeLogs struct {
 	*cluster
 	producer *kgo.Client
+	to, key  string
 }
 
-// BenchmarkLogBackups uploads random bytes in 1,000 partitions twice, alone and beside appends, and restores them.
-func BenchmarkLogBackups(b *testing.B) {
-	c, to := &largeLogs{cluster: newCluster(b, 3)}, b.TempDir()
-	key := filepath.Join(c.dir, "key")
-	public, _ := c.operate("backup", "keygen", key)
+func startLargeLogs(b *testing.B, every time.Duration) *largeLogs {
+	c := &largeLogs{cluster: newCluster(b, 3), to: b.TempDir()}
+	c.key = filepath.Join(c.dir, "key")
+	public, _ := c.operate("backup", "keygen", c.key)
 	b.Setenv("RIVVEN_LOGS_TOPICS", "*")
 	var brokers []string
 	for i, port := range freePorts(b, 3) {
 		brokers = append(brokers, fmt.Sprint("127.0.0.1:", port))
 		c.members[i].app = true // for the default timers
-		c.members[i].environment = []string{"RIVVEN_BACKUP_TO=" + to, "RIVVEN_BACKUP_EVERY=1h", "RIVVEN_BACKUP_ENCRYPT_TO=" + public, "RIVVEN_KAFKA_BIND_ADDRESS=" + brokers[i]}
+		c.members[i].environment = []string{
+			"RIVVEN_BACKUP_TO=" + c.to,
+			"RIVVEN_BACKUP_EVERY=" + every.String(),
+			"RIVVEN_BACKUP_ENCRYPT_TO=" + public,
+			"RIVVEN_KAFKA_BIND_ADDRESS=" + brokers[i],
+		}
 	}
 	c.startNodes()
 	c.ask("wait", "--nodes", "3")
+	var err error
+	c.producer, err = kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(0))
+	c.must(err)
+	b.Cleanup(c.producer.Close)
+	return c
+}
+
+// BenchmarkLogBackups uploads random bytes in 1,000 partitions twice, alone and beside appends, and restores them.
+func BenchmarkLogBackups(b *testing.B) {
+	c := startLargeLogs(b, time.Hour)
 	c.ask("topics", "create", "large", "--partitions", fmt.Sprint(largeLogPartitions))
 	c.ask("topics", "create", "live", "--partitions", "16", "--set", "log.backup=false")
 	c.ask("wait", "--timeout", "5m")
-	var err error
-	c.producer, err = kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(0))
-	c.must(err)
-	defer c.producer.Close()
 	c.fill()
 
 	before := c.appendDuring(func() { <-time.After(15 * time.Second) })
@@ -65,7 +77,7 @@ func BenchmarkLogBackups(b *testing.B) {
 		m.wipe()
 	}
 	began := time.Now()
-	_, memory := c.operate("backup", "restore", to, "--identity", key, "--config", c.members[0].config)
+	_, memory := c.operate("backup", "restore", c.to, "--identity", c.key, "--config", c.members[0].config)
 	b.Logf("the restore writes %.0f MB/s, with at most %d MB of memory", float64(*savedLogMB)/time.Since(began).Seconds(), memory/1e6)
 	began = time.Now()
 	c.startNodes()
