@@ -122,6 +122,8 @@ func (g group) joinWithSeat(h *groupspb.ConsumerHeartbeat) *groupspb.Answer {
 		return answerWith(UnreleasedInstance)
 	case len(g.Members) > 0 && g.ProtocolType != ConsumerProtocol:
 		return answerWith(InconsistentProtocol)
+	case !hasSeat(old) && g.needsUserData(old):
+		return answerWith(InconsistentProtocol)
 	case old == nil && len(g.Members) >= MaxMembers:
 		return answerWith(GroupFull)
 	}

@@ -150,6 +150,8 @@ func (g group) checkFit(j *groupspb.Join, old *groupspb.Member) Code {
 		return GroupFull
 	case len(others) > 0 && j.ProtocolType != g.ProtocolType, len(sharedProtocols(j.Member, others)) == 0:
 		return InconsistentProtocol
+	case isStreams(j.Member) && slices.ContainsFunc(others, hasSeat):
+		return InconsistentProtocol
 	}
 	return 0
 }

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kbin"
+
 	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups/groupspb"
 )
 
@@ -18,6 +20,33 @@ func (g group) resumeClassicRebalance() {
 	if g.Phase == groupspb.Phase_PHASE_JOINING {
 		g.rebalance()
 	}
+}
+
+// streamsProtocol is the name of the assignor of Kafka Streams.
+const streamsProtocol = "stream"
+
+func isStreams(m *groupspb.Member) bool { return slices.Contains(m.Protocols, streamsProtocol) }
+
+// needsUserData reports whether a classic member, apart from the one that is being replaced, has an assignor that
+// exchanges data of its own with the members. A made-up subscription has none, and the leader of Streams dies of that.
+//
+// Like Kafka, we tell by the user data in an assignment. A group has no assignments while its leader computes them, so
+// we know Streams by its name too.
+func (g group) needsUserData(replaced *groupspb.Member) bool {
+	return slices.ContainsFunc(g.Members, func(m *groupspb.Member) bool {
+		return m != replaced && !hasSeat(m) && (isStreams(m) || hasUserData(g.assignmentOf(m)))
+	})
+}
+
+// hasUserData is false for a malformed assignment.
+func hasUserData(assignment []byte) bool {
+	r := kbin.Reader{Src: assignment}
+	r.Int16() // the version
+	for topics := r.ArrayLen(); topics > 0 && r.Ok(); topics-- {
+		r.Span(int(r.Int16()))        // the name
+		r.Span(4 * int(r.ArrayLen())) // the partitions
+	}
+	return len(r.NullableBytes()) > 0
 }
 
 // adoptTargets makes a leader's assignment the targets of a member with a seat.
