@@ -44,6 +44,7 @@ type ownersModel struct {
 	claims    map[partitionID][]claim
 	clock     int
 	isSettled bool
+	silence   silence
 }
 
 func (g *ownersModel) now() int {
@@ -102,5 +103,10 @@ func (g *ownersModel) settled() error {
 		}
 	}
 	g.isSettled = true
+	shortest := kafkagroups.ConsumerSession
+	if g.name == "mixed" { // a classic rebalance removes the members that don't take part
+		shortest = worldSession
+	}
+	g.silence.watch(g.w, g.name, shortest, kafkagroups.ConsumerSession)
 	return nil
 }

@@ -145,6 +145,17 @@ func TestAnyHeartbeatRemovesAMemberThatRevokesForTooLong(t *testing.T) {
 	ann.sendEpoch(ann.epoch, kafkagroups.UnknownMember)
 }
 
+// Ann's app is stuck, but her client goes on sending heartbeats, as Java's does.
+func TestHeartbeatsDoNotProlongARevocation(t *testing.T) {
+	g, topics := newAlone(t), ordersWith(2)
+	ann, bob := g.seat(topics, "ann", ""), g.seat(topics, "bob", "")
+	for range 4 {
+		ann.beat()
+		g.Advance(5500 * time.Millisecond)
+	}
+	bob.beat().beat().has("1d[0 1]")
+}
+
 func TestRevokedPartitionStaysMarkedWhenItsTargetReturns(t *testing.T) {
 	g, topics := newAlone(t), ordersWith(2)
 	ann, bob := g.seat(topics, "ann", ""), g.seat(topics, "bob", "")

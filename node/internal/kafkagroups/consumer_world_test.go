@@ -51,6 +51,7 @@ func TestConsumerGroups(t *testing.T) {
 			w.Eventually(everyoneIsOwned, 4*kafkagroups.ConsumerSession, func(testkit.View) error {
 				return errors.Join(groups[0].settled(), groups[1].settled())
 			})
+			awaitSilences(w, &groups[0].silence, &groups[1].silence)
 		},
 	})
 }
@@ -83,7 +84,8 @@ type consumer struct {
 	// isDirty means that the next heartbeat has all fields. Like Kafka's clients, it otherwise sends none.
 	isDirty bool
 	// isStuck means that its app never gives up a partition, until the group removes it.
-	isStuck bool
+	isStuck    bool
+	revocation revocation
 }
 
 func (g *ownersModel) start(instance string, isClassic bool) {
@@ -129,7 +131,7 @@ func (c *consumer) request() *groupspb.ConsumerHeartbeat {
 	h := &groupspb.ConsumerHeartbeat{Caller: c.who}
 	// After the faults it repeats its subscription, because a late request can undo a change, here as on Kafka.
 	if c.isDirty || c.who.Generation == kafkagroups.JoinEpoch || c.isCalm() {
-		h.Names, h.RebalanceMs = &groupspb.TopicNames{Names: c.names}, new(int32(6000))
+		h.Names, h.RebalanceMs = &groupspb.TopicNames{Names: c.names}, new(int32(worldRebalance.Milliseconds()))
 	}
 	if c.isDirty {
 		h.Owned = &groupspb.PartitionList{}
@@ -152,12 +154,15 @@ func (c *consumer) heartbeat(ctx context.Context) {
 			}
 		})
 	}
+	sentAt := c.w.Now()
 	a, err := c.send(ctx, h)
 	if c.happens(6) {
 		err = errors.New("the answer is lost")
 	}
 	c.isDirty, c.isCurrent = err != nil, err == nil && isCalm
-	switch code, _ := errors.AsType[kafkagroups.Code](err); code {
+	code, _ := errors.AsType[kafkagroups.Code](err)
+	c.checkRevocation(sentAt, code, err == nil)
+	switch code {
 	case 0:
 	case kafkagroups.UnknownMember, kafkagroups.FencedEpoch:
 		c.w.Sometimes("consumers: a late join fences a member", code == kafkagroups.FencedEpoch)
@@ -169,13 +174,14 @@ func (c *consumer) heartbeat(ctx context.Context) {
 		c.w.Fail(noFatalCode, "%v: %v", c.who, err)
 	}
 	if err == nil {
-		c.who = c.withEpoch(a.Generation)
 		var assigned []partitionID
 		for _, t := range a.Assigned {
 			for _, number := range t.Partitions {
 				assigned = append(assigned, partitionID{t.Topic, t.TopicId, number})
 			}
 		}
+		c.noteAnswer(a.Generation, assigned)
+		c.who = c.withEpoch(a.Generation)
 		c.take(ctx, assigned, sent)
 	}
 }

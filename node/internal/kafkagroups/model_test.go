@@ -28,6 +28,7 @@ type groupModel struct {
 	name      string
 	members   []*member
 	isSettled bool
+	silence   silence
 
 	owners map[ownership]string
 	// generation is the highest that any member has been told, and fenced has the ids that are known to be out.
@@ -136,5 +137,6 @@ func (g *groupModel) settled() error {
 		return fmt.Errorf("%s: the living members own %d partitions", g.name, owned)
 	}
 	g.isSettled = true
+	g.silence.watch(g.w, g.name, worldSession, worldSession)
 	return nil
 }

@@ -46,6 +46,7 @@ func TestGroups(t *testing.T) {
 			w.Eventually(groupsSettle, time.Minute, func(testkit.View) error {
 				return errors.Join(groups[0].settled(), groups[1].settled())
 			})
+			awaitSilences(w, &groups[0].silence, &groups[1].silence)
 		},
 	})
 }
