@@ -1,7 +1,9 @@
 package fetch
 
 import (
+	"cmp"
 	"context"
+	"maps"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -12,14 +14,26 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
 
-// boundsTTL is the time after which a node forgets all cached bounds, including those of deleted topics.
+// A program that loads a table stops at the high-water mark. So each mark covers all that was acknowledged before the
+// client connected. No page proves that by itself: it may have been on its way for a while, or come from a leader
+// that has been replaced. So every mark has a time, confirmedAt, and only a confirmation by the leader advances that:
+//
+//	1 s  Ann connects, and the leader confirms that the log ends at 100.
+//	2 s  Ann's tail brings the records up to 103. That mark is still confirmed at 1 s, and so is her next tail.
+//	3 s  Bob connects, and fetches from 103. He can't trust that tail, so the leader is asked, and confirms 105.
+//
+// After a confirmation the node reads only from that leader or its successors, whose marks are no lower. So a connection
+// costs one confirmation for each partition, for as long as it keeps reading.
+
+// boundsTTL is the longest time for which a node remembers bounds, including those of deleted topics.
 const boundsTTL = 10 * time.Second
 
-// logBounds has the start offset and the high-water mark of a log. askedAt is a time of the server's clock before the leader
-// was asked, so the high-water mark covers all that was acknowledged by then.
+// logBounds has the start offset and the high-water mark of a log.
 type logBounds struct {
 	start, highWaterMark uint64
-	askedAt              time.Duration
+	// These are times of the server's clock. The mark covers all that was acknowledged before confirmedAt, and seenAt is
+	// when the request began that has got it.
+	confirmedAt, seenAt time.Duration
 }
 
 // boundsKey keeps the isolation levels apart, because an open transaction ends the log for only one of them.
@@ -30,13 +44,13 @@ type boundsKey struct {
 
 func (q pageQuery) boundsKey() boundsKey { return boundsKey{q.key, q.wantsAll} }
 
-// boundsCache remembers the bounds of logs with a backlog. A full answer must name them for the partitions that it has no room
-// for, and asking the leaders of a thousand partitions each time would cost more than the reading. An entry is only ever
-// replaced by one that was asked for later.
+// boundsCache remembers the bounds of the logs that are being read. A full answer must name them for the partitions that it
+// has no room for, and asking the leaders of a thousand partitions each time would cost more than the reading. An entry is
+// never replaced by one that was confirmed earlier.
 type boundsCache struct {
-	mu        sync.Mutex
-	byKey     map[boundsKey]logBounds
-	clearedAt time.Duration
+	mu      sync.Mutex
+	byKey   map[boundsKey]logBounds
+	sweptAt time.Duration
 }
 
 func (bc *boundsCache) get(key boundsKey) logBounds {
@@ -51,7 +65,8 @@ func (bc *boundsCache) put(key boundsKey, b logBounds) {
 	if bc.byKey == nil {
 		bc.byKey = map[boundsKey]logBounds{}
 	}
-	if b.askedAt > bc.byKey[key].askedAt {
+	old := bc.byKey[key]
+	if cmp.Or(cmp.Compare(b.confirmedAt, old.confirmedAt), cmp.Compare(b.seenAt, old.seenAt)) >= 0 {
 		bc.byKey[key] = b
 	}
 }
@@ -59,10 +74,31 @@ func (bc *boundsCache) put(key boundsKey, b logBounds) {
 func (bc *boundsCache) expire(now time.Duration) {
 	bc.mu.Lock()
 	defer bc.mu.Unlock()
-	if now-bc.clearedAt > boundsTTL {
-		bc.byKey = nil
-		bc.clearedAt = now
+	if now-bc.sweptAt > boundsTTL/2 {
+		maps.DeleteFunc(bc.byKey, func(_ boundsKey, b logBounds) bool { return b.seenAt < bc.sweptAt })
+		bc.sweptAt = now
 	}
+}
+
+// readConfirmed reads a page whose mark the request can trust. It first has the leader confirm the end of the log, unless
+// that has happened since trustsFrom. confirmedAt is the last confirmation that the caller knows of.
+func (f *fetchRequest) readConfirmed(ctx context.Context, q pageQuery, limit int, confirmedAt time.Duration) (*page, error) {
+	confirmedAt = max(confirmedAt, f.bounds.get(q.boundsKey()).confirmedAt)
+	if confirmedAt < f.trustsFrom {
+		start, end, err := f.Logs.Bounds(ctx, q.key.Topic, q.key.Partition)
+		if err != nil {
+			return nil, err
+		}
+		confirmedAt = f.Began
+		if end.TopicID == q.key.TopicID && end.Offset == q.offset {
+			return &page{next: q.offset, start: start.Offset, highWaterMark: end.Offset, confirmedAt: confirmedAt}, nil
+		}
+	}
+	p, err := readPage(ctx, f.Logs, q, limit, 0)
+	if err == nil {
+		p.confirmedAt = confirmedAt
+	}
+	return p, err
 }
 
 // fillMissingBounds gives bounds to the partitions that the request hasn't read. It asks the leaders about a few, chosen at
@@ -78,7 +114,7 @@ func (f *fetchRequest) fillMissingBounds() {
 		if s.answer.HighWatermark >= 0 || s.answer.ErrorCode != 0 {
 			continue
 		}
-		if b := f.bounds.get(s.boundsKey()); b.askedAt >= f.ConnectedAt() && b.highWaterMark > s.offset {
+		if b := f.bounds.get(s.boundsKey()); b.confirmedAt >= f.ConnectedAt() && b.highWaterMark > s.offset {
 			s.setBounds(b.start, b.highWaterMark)
 			if len(toAsk) >= wire.JobsAtOnce {
 				continue
@@ -110,7 +146,8 @@ func (f *fetchRequest) askForBounds(ctx context.Context, s *slot) {
 		s.answer.ErrorCode = kerr.OffsetOutOfRange.Code
 	default:
 		s.setBounds(start.Offset, end.Offset)
-		f.bounds.put(s.boundsKey(), logBounds{start.Offset, end.Offset, f.Began})
+		s.confirmedAt = f.Began
+		f.bounds.put(s.boundsKey(), logBounds{start.Offset, end.Offset, f.Began, f.Began})
 		if s.offset == end.Offset { // so that the next request needn't ask
 			f.Tails.ensure(s, start.Offset, f.Call)
 		}

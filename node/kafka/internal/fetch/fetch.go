@@ -62,6 +62,8 @@ type slot struct {
 	isDone bool
 	// IsCompacted means that the log has hidden events, among which a reader could wait although it is past the end.
 	isCompacted bool
+	// confirmedAt is that of the slot's last page or bounds.
+	confirmedAt time.Duration
 	// tail is where the request waits for the partition's next event, or nil.
 	tail *tail
 }
@@ -76,9 +78,9 @@ type fetchRequest struct {
 	wake  chan struct{}
 	// entryBytes is the size of the answer without events.
 	entryBytes int
-	// trustsTailsFrom is when the connection was opened, or when the request began if it won't wait. The request joins only
-	// tails that were confirmed since then (see Tails.join).
-	trustsTailsFrom time.Duration
+	// trustsFrom is when the connection was opened, or when the request began if it won't wait. The marks of its pages and
+	// tails cover all that was acknowledged before then (see bounds.go).
+	trustsFrom time.Duration
 
 	// mu guards the rest and AnswerMemory while partitions are being read.
 	mu sync.Mutex
@@ -111,9 +113,9 @@ func (h *Handlers) Fetch(c *wire.Call, r *kmsg.FetchRequest, out *kmsg.FetchResp
 		return
 	}
 	f := &fetchRequest{Handlers: h, Call: c, wake: make(chan struct{}, 1), maxBytes: min(max(int(r.MaxBytes), 0), maxFetchBytes)}
-	f.trustsTailsFrom = c.ConnectedAt()
+	f.trustsFrom = c.ConnectedAt()
 	if r.MaxWaitMillis <= 0 || r.MinBytes <= 0 {
-		f.trustsTailsFrom = c.Began
+		f.trustsFrom = c.Began
 	}
 	f.prepare(r, out)
 	defer h.Tails.leave(f)
@@ -334,7 +336,7 @@ func (f *fetchRequest) read(ctx context.Context, s *slot, room int) bool {
 		if q.newestCodec == kafkabatch.None { // otherwise the log would unpack a batch to cut it
 			q.maxBytes = min(q.maxBytes, room)
 		}
-		p, err = readPage(ctx, f.Logs, q, room, 0)
+		p, err = f.readConfirmed(ctx, q, room, s.confirmedAt)
 		if err == nil && s.isCompacted {
 			f.compressCleaned(ctx, q, p)
 		}
@@ -366,9 +368,8 @@ func memoryFor(size int) int { return 2 * budget.BufferCost(size) }
 // events, which count towards min_bytes too.
 func (f *fetchRequest) add(s *slot, p *page) {
 	s.setBounds(p.start, p.highWaterMark)
-	if p.next < p.highWaterMark {
-		f.bounds.put(s.boundsKey(), logBounds{p.start, p.highWaterMark, f.Began})
-	}
+	s.confirmedAt = p.confirmedAt
+	f.bounds.put(s.boundsKey(), logBounds{p.start, p.highWaterMark, p.confirmedAt, f.Began})
 	switch {
 	case !p.isEmpty() && !f.take(s, p):
 	case p.isEmpty() || p.next >= p.highWaterMark:
@@ -422,6 +423,7 @@ func (s *slot) take(p *page) {
 		s.answer.RecordBatches = p.batches
 	}
 	s.offset = p.next
+	s.confirmedAt = p.confirmedAt
 }
 
 func (s *slot) setBounds(start, end uint64) {

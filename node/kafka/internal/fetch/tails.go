@@ -54,7 +54,7 @@ type tail struct {
 	waiters map[*fetchRequest]struct{}
 	// wasJoined means that a request has joined during the present tailWait.
 	wasJoined bool
-	// confirmedAt is when the latest request began whose own read has found the end of the log here.
+	// confirmedAt is the latest time at which the log is known to have ended at offset, or before it (see bounds.go).
 	confirmedAt time.Duration
 	// page is what the wait has brought. The first request that comes takes it, and others read the log themselves.
 	page *page
@@ -88,14 +88,14 @@ func (ts *Tails) find(key topic.Key, offset uint64, wantsAll bool) *tail {
 	return nil
 }
 
-// ensure makes sure that a tail waits at a slot's offset, which a read has just shown to be the end of the log. It fails
-// if the node has too many.
+// ensure makes sure that a tail waits at a slot's offset, which the slot's last page or bounds have shown to be the end
+// of the log. It fails if the node has too many.
 func (ts *Tails) ensure(s *slot, start uint64, by *wire.Call) bool {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	if t := ts.find(s.key, s.offset, s.wantsAll); t != nil {
 		t.start = max(t.start, start)
-		t.confirmedAt = max(t.confirmedAt, by.Began)
+		t.confirmedAt = max(t.confirmedAt, s.confirmedAt)
 		return true
 	}
 	if ts.count >= maxTails {
@@ -103,7 +103,7 @@ func (ts *Tails) ensure(s *slot, start uint64, by *wire.Call) bool {
 		return false
 	}
 	ctx, cancel := context.WithCancel(ts.ctx)
-	t := &tail{key: s.key, offset: s.offset, wantsAll: s.wantsAll, start: start, confirmedAt: by.Began, user: by.User(), cancel: cancel, waiters: map[*fetchRequest]struct{}{}}
+	t := &tail{key: s.key, offset: s.offset, wantsAll: s.wantsAll, start: start, confirmedAt: s.confirmedAt, user: by.User(), cancel: cancel, waiters: map[*fetchRequest]struct{}{}}
 	ts.byKey[s.key] = append(ts.byKey[s.key], t)
 	ts.count++
 	go ts.run(ctx, t, s.pageQuery)
@@ -114,8 +114,9 @@ func (ts *Tails) ensure(s *slot, start uint64, by *wire.Call) bool {
 // tail to one that is still waiting, or to nil if the request has to read the log itself.
 //
 // That a tail waits at 100 doesn't prove that the log ends there: record 100 may be acknowledged, and still on its way to
-// the tail. A consumer that has connected since then must not be told that 100 is the high-water mark. So a request doesn't join a
-// tail that was last confirmed before its trustsTailsFrom. It reads the log, which confirms the tail if the end is still there.
+// the tail. A consumer that has connected since then must not be told that 100 is the high-water mark. So a request neither joins a
+// tail that was last confirmed before its trustsFrom, nor takes its page. It asks the leader, which confirms the tail if
+// the end is still there.
 func (ts *Tails) join(f *fetchRequest, s *slot) (_ *page, wasAwaited bool) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
@@ -123,7 +124,7 @@ func (ts *Tails) join(f *fetchRequest, s *slot) (_ *page, wasAwaited bool) {
 	awaited := s.tail
 	s.tail = nil
 	switch {
-	case t == nil, t.page == nil && t.confirmedAt < f.trustsTailsFrom:
+	case t == nil, t.confirmedAt < f.trustsFrom:
 	case t.page == nil:
 		t.waiters[f] = struct{}{}
 		t.wasJoined = true
@@ -132,6 +133,7 @@ func (ts *Tails) join(f *fetchRequest, s *slot) (_ *page, wasAwaited bool) {
 	case t.page.codec <= s.newestCodec && len(t.page.batches) <= min(withOverhead(s.maxBytes), f.maxBytes-f.size):
 		p := t.page
 		ts.remove(t)
+		p.confirmedAt = t.confirmedAt
 		return p, t == awaited
 	}
 	return nil, false
