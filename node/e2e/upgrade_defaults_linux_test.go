@@ -130,7 +130,8 @@ func (u *oldDefaults) startWithTokens() {
 
 func (u *oldDefaults) kafkaClient(token string, options ...kgo.Opt) *kgo.Client {
 	signIn := kgo.SASL(plain.Auth{User: token, Pass: u.tokens[token]}.AsMechanism())
-	client, err := kgo.NewClient(append(options, signIn, kgo.SeedBrokers(u.brokers...))...)
+	// Without the context, a member would try for long to leave its group after the nodes have ended.
+	client, err := kgo.NewClient(append(options, signIn, kgo.SeedBrokers(u.brokers...), kgo.WithContext(u.t.Context()))...)
 	u.must(err)
 	u.t.Cleanup(client.Close)
 	return client
