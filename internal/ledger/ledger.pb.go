@@ -5,7 +5,8 @@
 // source: internal/ledger/ledger.proto
 
 // What producers, groups and operators say to the ledger of transactions. The names and numbers are a wire format, and
-// those of Identity, Receiver, Parcel, Delivery, Loss and Fate are stored too. All of them need feature level 12.
+// those of Identity, Receiver, Parcel, Entry, Delivery, Loss and Fate are stored too. All of them need feature level 12.
+// Counts and entries need level 13.
 
 package ledger
 
@@ -305,6 +306,133 @@ func (x *Receiver) GetKey() string {
 	return ""
 }
 
+// Counts says how far an id has come, so that the ledger can tell whether a request is late. Only the Client sets it.
+type Counts struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The Inits that have named no identity.
+	Inits uint64 `protobuf:"varint,1,opt,name=inits,proto3" json:"inits,omitempty"`
+	// Each transaction takes one step when it begins, and one when it ends.
+	Steps uint64 `protobuf:"varint,2,opt,name=steps,proto3" json:"steps,omitempty"`
+	// The Joins with entries, and the Ends without bump.
+	Writes        uint64 `protobuf:"varint,3,opt,name=writes,proto3" json:"writes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Counts) Reset() {
+	*x = Counts{}
+	mi := &file_internal_ledger_ledger_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Counts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Counts) ProtoMessage() {}
+
+func (x *Counts) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_ledger_ledger_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Counts.ProtoReflect.Descriptor instead.
+func (*Counts) Descriptor() ([]byte, []int) {
+	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Counts) GetInits() uint64 {
+	if x != nil {
+		return x.Inits
+	}
+	return 0
+}
+
+func (x *Counts) GetSteps() uint64 {
+	if x != nil {
+		return x.Steps
+	}
+	return 0
+}
+
+func (x *Counts) GetWrites() uint64 {
+	if x != nil {
+		return x.Writes
+	}
+	return 0
+}
+
+// Outdated takes the place of any answer if the count that matters to a request isn't the one that it has seen.
+type Outdated struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Counts *Counts                `protobuf:"bytes,1,opt,name=counts,proto3" json:"counts,omitempty"`
+	// For how long that count has been as it is, at least.
+	AgeMs int64 `protobuf:"varint,2,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
+	// The answer to a Join that would have changed nothing, or 0.
+	Number        uint64 `protobuf:"varint,3,opt,name=number,proto3" json:"number,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Outdated) Reset() {
+	*x = Outdated{}
+	mi := &file_internal_ledger_ledger_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Outdated) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Outdated) ProtoMessage() {}
+
+func (x *Outdated) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_ledger_ledger_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Outdated.ProtoReflect.Descriptor instead.
+func (*Outdated) Descriptor() ([]byte, []int) {
+	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Outdated) GetCounts() *Counts {
+	if x != nil {
+		return x.Counts
+	}
+	return nil
+}
+
+func (x *Outdated) GetAgeMs() int64 {
+	if x != nil {
+		return x.AgeMs
+	}
+	return 0
+}
+
+func (x *Outdated) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
 // Init gives an id to a new producer. It aborts the id's open transaction, and fences its earlier producers.
 type Init struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -312,14 +440,17 @@ type Init struct {
 	// Set by a producer that only wants a new epoch. It is refused if another producer has taken the id since.
 	Current *Identity `protobuf:"bytes,2,opt,name=current,proto3" json:"current,omitempty"`
 	// How long each transaction may stay open.
-	TimeoutMs     int64 `protobuf:"varint,3,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	TimeoutMs int64 `protobuf:"varint,3,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	// The name of the producer's token, or empty. When the ledger is full, the user with the most ids loses one.
+	User          string  `protobuf:"bytes,4,opt,name=user,proto3" json:"user,omitempty"`
+	Seen          *Counts `protobuf:"bytes,5,opt,name=seen,proto3" json:"seen,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Init) Reset() {
 	*x = Init{}
-	mi := &file_internal_ledger_ledger_proto_msgTypes[3]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -331,7 +462,7 @@ func (x *Init) String() string {
 func (*Init) ProtoMessage() {}
 
 func (x *Init) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_ledger_ledger_proto_msgTypes[3]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -344,7 +475,7 @@ func (x *Init) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Init.ProtoReflect.Descriptor instead.
 func (*Init) Descriptor() ([]byte, []int) {
-	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{3}
+	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Init) GetId() string {
@@ -368,18 +499,33 @@ func (x *Init) GetTimeoutMs() int64 {
 	return 0
 }
 
+func (x *Init) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *Init) GetSeen() *Counts {
+	if x != nil {
+		return x.Seen
+	}
+	return nil
+}
+
 type Initialized struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Identity *Identity              `protobuf:"bytes,1,opt,name=identity,proto3" json:"identity,omitempty"`
 	// That of the id's last commit which had one.
-	Position      []byte `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
+	Position      []byte  `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
+	Counts        *Counts `protobuf:"bytes,3,opt,name=counts,proto3" json:"counts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Initialized) Reset() {
 	*x = Initialized{}
-	mi := &file_internal_ledger_ledger_proto_msgTypes[4]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -391,7 +537,7 @@ func (x *Initialized) String() string {
 func (*Initialized) ProtoMessage() {}
 
 func (x *Initialized) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_ledger_ledger_proto_msgTypes[4]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -404,7 +550,7 @@ func (x *Initialized) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Initialized.ProtoReflect.Descriptor instead.
 func (*Initialized) Descriptor() ([]byte, []int) {
-	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{4}
+	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Initialized) GetIdentity() *Identity {
@@ -421,6 +567,13 @@ func (x *Initialized) GetPosition() []byte {
 	return nil
 }
 
+func (x *Initialized) GetCounts() *Counts {
+	if x != nil {
+		return x.Counts
+	}
+	return nil
+}
+
 // Join returns the number of the producer's open transaction, and checks that it includes some topics and a receiver.
 type Join struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -430,17 +583,22 @@ type Join struct {
 	MayAdd   bool      `protobuf:"varint,3,opt,name=may_add,json=mayAdd,proto3" json:"may_add,omitempty"`
 	Topics   []string  `protobuf:"bytes,4,rep,name=topics,proto3" json:"topics,omitempty"`
 	Receiver *Receiver `protobuf:"bytes,5,opt,name=receiver,proto3" json:"receiver,omitempty"`
-	// Goes to the receiver if the transaction commits.
+	// Takes the place of entries below feature level 13, and is added to the transaction's earlier messages.
 	Message []byte `protobuf:"bytes,6,opt,name=message,proto3" json:"message,omitempty"`
 	// Rules out a commit.
-	Doom          bool `protobuf:"varint,7,opt,name=doom,proto3" json:"doom,omitempty"`
+	Doom bool `protobuf:"varint,7,opt,name=doom,proto3" json:"doom,omitempty"`
+	// Go to the receiver if the transaction commits. Each replaces the transaction's earlier entry with the same key.
+	Entries []*Entry `protobuf:"bytes,8,rep,name=entries,proto3" json:"entries,omitempty"`
+	// The producer keeps its epoch from one transaction to the next, as in Kafka's older protocol.
+	KeepsEpoch    bool    `protobuf:"varint,9,opt,name=keeps_epoch,json=keepsEpoch,proto3" json:"keeps_epoch,omitempty"`
+	Seen          *Counts `protobuf:"bytes,10,opt,name=seen,proto3" json:"seen,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Join) Reset() {
 	*x = Join{}
-	mi := &file_internal_ledger_ledger_proto_msgTypes[5]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -452,7 +610,7 @@ func (x *Join) String() string {
 func (*Join) ProtoMessage() {}
 
 func (x *Join) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_ledger_ledger_proto_msgTypes[5]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -465,7 +623,7 @@ func (x *Join) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Join.ProtoReflect.Descriptor instead.
 func (*Join) Descriptor() ([]byte, []int) {
-	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{5}
+	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Join) GetId() string {
@@ -517,16 +675,38 @@ func (x *Join) GetDoom() bool {
 	return false
 }
 
+func (x *Join) GetEntries() []*Entry {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
+func (x *Join) GetKeepsEpoch() bool {
+	if x != nil {
+		return x.KeepsEpoch
+	}
+	return false
+}
+
+func (x *Join) GetSeen() *Counts {
+	if x != nil {
+		return x.Seen
+	}
+	return nil
+}
+
 type Joined struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Number        uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	Counts        *Counts                `protobuf:"bytes,2,opt,name=counts,proto3" json:"counts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Joined) Reset() {
 	*x = Joined{}
-	mi := &file_internal_ledger_ledger_proto_msgTypes[6]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -538,7 +718,7 @@ func (x *Joined) String() string {
 func (*Joined) ProtoMessage() {}
 
 func (x *Joined) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_ledger_ledger_proto_msgTypes[6]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -551,7 +731,7 @@ func (x *Joined) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Joined.ProtoReflect.Descriptor instead.
 func (*Joined) Descriptor() ([]byte, []int) {
-	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{6}
+	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Joined) GetNumber() uint64 {
@@ -561,7 +741,77 @@ func (x *Joined) GetNumber() uint64 {
 	return 0
 }
 
-// End commits or aborts the open transaction. The answer is the producer's Identity.
+func (x *Joined) GetCounts() *Counts {
+	if x != nil {
+		return x.Counts
+	}
+	return nil
+}
+
+// Entry is a value for a receiver, such as the offset of one partition.
+type Entry struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Only in a Join.
+	Key   string `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Value []byte `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
+	// Set by the ledger. An entry from a later Join has a higher value, whichever transaction commits first.
+	Sent          uint64 `protobuf:"varint,3,opt,name=sent,proto3" json:"sent,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Entry) Reset() {
+	*x = Entry{}
+	mi := &file_internal_ledger_ledger_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Entry) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Entry) ProtoMessage() {}
+
+func (x *Entry) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_ledger_ledger_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Entry.ProtoReflect.Descriptor instead.
+func (*Entry) Descriptor() ([]byte, []int) {
+	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *Entry) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *Entry) GetValue() []byte {
+	if x != nil {
+		return x.Value
+	}
+	return nil
+}
+
+func (x *Entry) GetSent() uint64 {
+	if x != nil {
+		return x.Sent
+	}
+	return 0
+}
+
+// End commits or aborts the open transaction. The answer is the producer's Identity, or Ended.
 type End struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Id       string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -570,14 +820,15 @@ type End struct {
 	// Gives the producer a new epoch, so that a late request can't reach its next transaction (KIP-890).
 	Bump bool `protobuf:"varint,4,opt,name=bump,proto3" json:"bump,omitempty"`
 	// Stored with a commit, for the next Init. An id with a position never expires.
-	Position      []byte `protobuf:"bytes,5,opt,name=position,proto3" json:"position,omitempty"`
+	Position      []byte  `protobuf:"bytes,5,opt,name=position,proto3" json:"position,omitempty"`
+	Seen          *Counts `protobuf:"bytes,6,opt,name=seen,proto3" json:"seen,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *End) Reset() {
 	*x = End{}
-	mi := &file_internal_ledger_ledger_proto_msgTypes[7]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -589,7 +840,7 @@ func (x *End) String() string {
 func (*End) ProtoMessage() {}
 
 func (x *End) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_ledger_ledger_proto_msgTypes[7]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -602,7 +853,7 @@ func (x *End) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use End.ProtoReflect.Descriptor instead.
 func (*End) Descriptor() ([]byte, []int) {
-	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{7}
+	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *End) GetId() string {
@@ -640,19 +891,80 @@ func (x *End) GetPosition() []byte {
 	return nil
 }
 
-// Parcel has one transaction's messages for one receiver. It exists until they are handled, or the transaction fails.
+func (x *End) GetSeen() *Counts {
+	if x != nil {
+		return x.Seen
+	}
+	return nil
+}
+
+type Ended struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Identity      *Identity              `protobuf:"bytes,1,opt,name=identity,proto3" json:"identity,omitempty"`
+	Counts        *Counts                `protobuf:"bytes,2,opt,name=counts,proto3" json:"counts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Ended) Reset() {
+	*x = Ended{}
+	mi := &file_internal_ledger_ledger_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Ended) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Ended) ProtoMessage() {}
+
+func (x *Ended) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_ledger_ledger_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Ended.ProtoReflect.Descriptor instead.
+func (*Ended) Descriptor() ([]byte, []int) {
+	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *Ended) GetIdentity() *Identity {
+	if x != nil {
+		return x.Identity
+	}
+	return nil
+}
+
+func (x *Ended) GetCounts() *Counts {
+	if x != nil {
+		return x.Counts
+	}
+	return nil
+}
+
+// Parcel has one transaction's entries and messages for one receiver. It exists until they are handled, or the transaction fails.
 type Parcel struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Messages [][]byte               `protobuf:"bytes,1,rep,name=messages,proto3" json:"messages,omitempty"`
 	// 0 while the transaction is open. A later commit has a higher value.
-	Commit        uint64 `protobuf:"varint,2,opt,name=commit,proto3" json:"commit,omitempty"`
+	Commit uint64 `protobuf:"varint,2,opt,name=commit,proto3" json:"commit,omitempty"`
+	// The ledger stores each as an item of its own.
+	Entries       []*Entry `protobuf:"bytes,3,rep,name=entries,proto3" json:"entries,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Parcel) Reset() {
 	*x = Parcel{}
-	mi := &file_internal_ledger_ledger_proto_msgTypes[8]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -664,7 +976,7 @@ func (x *Parcel) String() string {
 func (*Parcel) ProtoMessage() {}
 
 func (x *Parcel) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_ledger_ledger_proto_msgTypes[8]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -677,7 +989,7 @@ func (x *Parcel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Parcel.ProtoReflect.Descriptor instead.
 func (*Parcel) Descriptor() ([]byte, []int) {
-	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{8}
+	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Parcel) GetMessages() [][]byte {
@@ -694,6 +1006,13 @@ func (x *Parcel) GetCommit() uint64 {
 	return 0
 }
 
+func (x *Parcel) GetEntries() []*Entry {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
 // Parcels answers a Receiver. It lists the committed parcels in the order of their commits, and then the open ones.
 type Parcels struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -704,7 +1023,7 @@ type Parcels struct {
 
 func (x *Parcels) Reset() {
 	*x = Parcels{}
-	mi := &file_internal_ledger_ledger_proto_msgTypes[9]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -716,7 +1035,7 @@ func (x *Parcels) String() string {
 func (*Parcels) ProtoMessage() {}
 
 func (x *Parcels) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_ledger_ledger_proto_msgTypes[9]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -729,7 +1048,7 @@ func (x *Parcels) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Parcels.ProtoReflect.Descriptor instead.
 func (*Parcels) Descriptor() ([]byte, []int) {
-	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{9}
+	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Parcels) GetParcels() []*Parcel {
@@ -739,18 +1058,19 @@ func (x *Parcels) GetParcels() []*Parcel {
 	return nil
 }
 
-// Delivery brings the messages of committed parcels to their receiver, in the order of the commits. If its answer is lost, the next
-// delivery begins with the same messages.
+// Delivery brings the contents of committed parcels to their receiver, in the order of the commits. If its answer is lost, the next
+// delivery begins with the same ones.
 type Delivery struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Messages      [][]byte               `protobuf:"bytes,1,rep,name=messages,proto3" json:"messages,omitempty"`
+	Entries       []*Entry               `protobuf:"bytes,2,rep,name=entries,proto3" json:"entries,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Delivery) Reset() {
 	*x = Delivery{}
-	mi := &file_internal_ledger_ledger_proto_msgTypes[10]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -762,7 +1082,7 @@ func (x *Delivery) String() string {
 func (*Delivery) ProtoMessage() {}
 
 func (x *Delivery) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_ledger_ledger_proto_msgTypes[10]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -775,12 +1095,19 @@ func (x *Delivery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delivery.ProtoReflect.Descriptor instead.
 func (*Delivery) Descriptor() ([]byte, []int) {
-	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{10}
+	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Delivery) GetMessages() [][]byte {
 	if x != nil {
 		return x.Messages
+	}
+	return nil
+}
+
+func (x *Delivery) GetEntries() []*Entry {
+	if x != nil {
+		return x.Entries
 	}
 	return nil
 }
@@ -800,7 +1127,7 @@ type List struct {
 
 func (x *List) Reset() {
 	*x = List{}
-	mi := &file_internal_ledger_ledger_proto_msgTypes[11]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -812,7 +1139,7 @@ func (x *List) String() string {
 func (*List) ProtoMessage() {}
 
 func (x *List) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_ledger_ledger_proto_msgTypes[11]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -825,7 +1152,7 @@ func (x *List) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use List.ProtoReflect.Descriptor instead.
 func (*List) Descriptor() ([]byte, []int) {
-	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{11}
+	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *List) GetIds() []string {
@@ -862,7 +1189,7 @@ type Listing struct {
 
 func (x *Listing) Reset() {
 	*x = Listing{}
-	mi := &file_internal_ledger_ledger_proto_msgTypes[12]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -874,7 +1201,7 @@ func (x *Listing) String() string {
 func (*Listing) ProtoMessage() {}
 
 func (x *Listing) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_ledger_ledger_proto_msgTypes[12]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -887,7 +1214,7 @@ func (x *Listing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Listing.ProtoReflect.Descriptor instead.
 func (*Listing) Descriptor() ([]byte, []int) {
-	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{12}
+	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Listing) GetProducers() []*Producer {
@@ -927,7 +1254,7 @@ type Producer struct {
 
 func (x *Producer) Reset() {
 	*x = Producer{}
-	mi := &file_internal_ledger_ledger_proto_msgTypes[13]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -939,7 +1266,7 @@ func (x *Producer) String() string {
 func (*Producer) ProtoMessage() {}
 
 func (x *Producer) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_ledger_ledger_proto_msgTypes[13]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -952,7 +1279,7 @@ func (x *Producer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Producer.ProtoReflect.Descriptor instead.
 func (*Producer) Descriptor() ([]byte, []int) {
-	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{13}
+	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Producer) GetId() string {
@@ -1010,7 +1337,7 @@ type Transaction struct {
 
 func (x *Transaction) Reset() {
 	*x = Transaction{}
-	mi := &file_internal_ledger_ledger_proto_msgTypes[14]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1022,7 +1349,7 @@ func (x *Transaction) String() string {
 func (*Transaction) ProtoMessage() {}
 
 func (x *Transaction) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_ledger_ledger_proto_msgTypes[14]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1035,7 +1362,7 @@ func (x *Transaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transaction.ProtoReflect.Descriptor instead.
 func (*Transaction) Descriptor() ([]byte, []int) {
-	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{14}
+	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Transaction) GetNumber() uint64 {
@@ -1080,7 +1407,7 @@ type Abort struct {
 
 func (x *Abort) Reset() {
 	*x = Abort{}
-	mi := &file_internal_ledger_ledger_proto_msgTypes[15]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1092,7 +1419,7 @@ func (x *Abort) String() string {
 func (*Abort) ProtoMessage() {}
 
 func (x *Abort) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_ledger_ledger_proto_msgTypes[15]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1105,7 +1432,7 @@ func (x *Abort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Abort.ProtoReflect.Descriptor instead.
 func (*Abort) Descriptor() ([]byte, []int) {
-	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{15}
+	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Abort) GetId() string {
@@ -1137,7 +1464,7 @@ type GetStatus struct {
 
 func (x *GetStatus) Reset() {
 	*x = GetStatus{}
-	mi := &file_internal_ledger_ledger_proto_msgTypes[16]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1149,7 +1476,7 @@ func (x *GetStatus) String() string {
 func (*GetStatus) ProtoMessage() {}
 
 func (x *GetStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_ledger_ledger_proto_msgTypes[16]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1162,7 +1489,7 @@ func (x *GetStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatus.ProtoReflect.Descriptor instead.
 func (*GetStatus) Descriptor() ([]byte, []int) {
-	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{16}
+	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{20}
 }
 
 type Status struct {
@@ -1185,7 +1512,7 @@ type Status struct {
 
 func (x *Status) Reset() {
 	*x = Status{}
-	mi := &file_internal_ledger_ledger_proto_msgTypes[17]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1197,7 +1524,7 @@ func (x *Status) String() string {
 func (*Status) ProtoMessage() {}
 
 func (x *Status) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_ledger_ledger_proto_msgTypes[17]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1210,7 +1537,7 @@ func (x *Status) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Status.ProtoReflect.Descriptor instead.
 func (*Status) Descriptor() ([]byte, []int) {
-	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{17}
+	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Status) GetNowMs() int64 {
@@ -1284,7 +1611,7 @@ type Loss struct {
 
 func (x *Loss) Reset() {
 	*x = Loss{}
-	mi := &file_internal_ledger_ledger_proto_msgTypes[18]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1296,7 +1623,7 @@ func (x *Loss) String() string {
 func (*Loss) ProtoMessage() {}
 
 func (x *Loss) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_ledger_ledger_proto_msgTypes[18]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1309,7 +1636,7 @@ func (x *Loss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loss.ProtoReflect.Descriptor instead.
 func (*Loss) Descriptor() ([]byte, []int) {
-	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{18}
+	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Loss) GetTopic() string {
@@ -1357,7 +1684,7 @@ type Place struct {
 
 func (x *Place) Reset() {
 	*x = Place{}
-	mi := &file_internal_ledger_ledger_proto_msgTypes[19]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1369,7 +1696,7 @@ func (x *Place) String() string {
 func (*Place) ProtoMessage() {}
 
 func (x *Place) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_ledger_ledger_proto_msgTypes[19]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1382,7 +1709,7 @@ func (x *Place) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Place.ProtoReflect.Descriptor instead.
 func (*Place) Descriptor() ([]byte, []int) {
-	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{19}
+	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Place) GetPartition() uint32 {
@@ -1409,7 +1736,7 @@ type ListLosses struct {
 
 func (x *ListLosses) Reset() {
 	*x = ListLosses{}
-	mi := &file_internal_ledger_ledger_proto_msgTypes[20]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1421,7 +1748,7 @@ func (x *ListLosses) String() string {
 func (*ListLosses) ProtoMessage() {}
 
 func (x *ListLosses) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_ledger_ledger_proto_msgTypes[20]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1434,7 +1761,7 @@ func (x *ListLosses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLosses.ProtoReflect.Descriptor instead.
 func (*ListLosses) Descriptor() ([]byte, []int) {
-	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{20}
+	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListLosses) GetFrom() string {
@@ -1454,7 +1781,7 @@ type Losses struct {
 
 func (x *Losses) Reset() {
 	*x = Losses{}
-	mi := &file_internal_ledger_ledger_proto_msgTypes[21]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1466,7 +1793,7 @@ func (x *Losses) String() string {
 func (*Losses) ProtoMessage() {}
 
 func (x *Losses) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_ledger_ledger_proto_msgTypes[21]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1479,7 +1806,7 @@ func (x *Losses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Losses.ProtoReflect.Descriptor instead.
 func (*Losses) Descriptor() ([]byte, []int) {
-	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{21}
+	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Losses) GetLosses() []*Loss {
@@ -1508,7 +1835,7 @@ type Decide struct {
 
 func (x *Decide) Reset() {
 	*x = Decide{}
-	mi := &file_internal_ledger_ledger_proto_msgTypes[22]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1520,7 +1847,7 @@ func (x *Decide) String() string {
 func (*Decide) ProtoMessage() {}
 
 func (x *Decide) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_ledger_ledger_proto_msgTypes[22]
+	mi := &file_internal_ledger_ledger_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1533,7 +1860,7 @@ func (x *Decide) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decide.ProtoReflect.Descriptor instead.
 func (*Decide) Descriptor() ([]byte, []int) {
-	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{22}
+	return file_internal_ledger_ledger_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Decide) GetTopic() string {
@@ -1562,15 +1889,26 @@ const file_internal_ledger_ledger_proto_rawDesc = "" +
 	"\x05epoch\x18\x02 \x01(\x05R\x05epoch\"0\n" +
 	"\bReceiver\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x10\n" +
-	"\x03key\x18\x02 \x01(\tR\x03key\"k\n" +
+	"\x03key\x18\x02 \x01(\tR\x03key\"L\n" +
+	"\x06Counts\x12\x14\n" +
+	"\x05inits\x18\x01 \x01(\x04R\x05inits\x12\x14\n" +
+	"\x05steps\x18\x02 \x01(\x04R\x05steps\x12\x16\n" +
+	"\x06writes\x18\x03 \x01(\x04R\x06writes\"k\n" +
+	"\bOutdated\x120\n" +
+	"\x06counts\x18\x01 \x01(\v2\x18.rivven.ledger.v1.CountsR\x06counts\x12\x15\n" +
+	"\x06age_ms\x18\x02 \x01(\x03R\x05ageMs\x12\x16\n" +
+	"\x06number\x18\x03 \x01(\x04R\x06number\"\xad\x01\n" +
 	"\x04Init\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x124\n" +
 	"\acurrent\x18\x02 \x01(\v2\x1a.rivven.ledger.v1.IdentityR\acurrent\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x03 \x01(\x03R\ttimeoutMs\"a\n" +
+	"timeout_ms\x18\x03 \x01(\x03R\ttimeoutMs\x12\x12\n" +
+	"\x04user\x18\x04 \x01(\tR\x04user\x12,\n" +
+	"\x04seen\x18\x05 \x01(\v2\x18.rivven.ledger.v1.CountsR\x04seen\"\x93\x01\n" +
 	"\vInitialized\x126\n" +
 	"\bidentity\x18\x01 \x01(\v2\x1a.rivven.ledger.v1.IdentityR\bidentity\x12\x1a\n" +
-	"\bposition\x18\x02 \x01(\fR\bposition\"\xe5\x01\n" +
+	"\bposition\x18\x02 \x01(\fR\bposition\x120\n" +
+	"\x06counts\x18\x03 \x01(\v2\x18.rivven.ledger.v1.CountsR\x06counts\"\xe7\x02\n" +
 	"\x04Join\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x126\n" +
 	"\bidentity\x18\x02 \x01(\v2\x1a.rivven.ledger.v1.IdentityR\bidentity\x12\x17\n" +
@@ -1578,22 +1916,38 @@ const file_internal_ledger_ledger_proto_rawDesc = "" +
 	"\x06topics\x18\x04 \x03(\tR\x06topics\x126\n" +
 	"\breceiver\x18\x05 \x01(\v2\x1a.rivven.ledger.v1.ReceiverR\breceiver\x12\x18\n" +
 	"\amessage\x18\x06 \x01(\fR\amessage\x12\x12\n" +
-	"\x04doom\x18\a \x01(\bR\x04doom\" \n" +
+	"\x04doom\x18\a \x01(\bR\x04doom\x121\n" +
+	"\aentries\x18\b \x03(\v2\x17.rivven.ledger.v1.EntryR\aentries\x12\x1f\n" +
+	"\vkeeps_epoch\x18\t \x01(\bR\n" +
+	"keepsEpoch\x12,\n" +
+	"\x04seen\x18\n" +
+	" \x01(\v2\x18.rivven.ledger.v1.CountsR\x04seen\"R\n" +
 	"\x06Joined\x12\x16\n" +
-	"\x06number\x18\x01 \x01(\x04R\x06number\"\x95\x01\n" +
+	"\x06number\x18\x01 \x01(\x04R\x06number\x120\n" +
+	"\x06counts\x18\x02 \x01(\v2\x18.rivven.ledger.v1.CountsR\x06counts\"C\n" +
+	"\x05Entry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value\x12\x12\n" +
+	"\x04sent\x18\x03 \x01(\x04R\x04sent\"\xc3\x01\n" +
 	"\x03End\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x126\n" +
 	"\bidentity\x18\x02 \x01(\v2\x1a.rivven.ledger.v1.IdentityR\bidentity\x12\x16\n" +
 	"\x06commit\x18\x03 \x01(\bR\x06commit\x12\x12\n" +
 	"\x04bump\x18\x04 \x01(\bR\x04bump\x12\x1a\n" +
-	"\bposition\x18\x05 \x01(\fR\bposition\"<\n" +
+	"\bposition\x18\x05 \x01(\fR\bposition\x12,\n" +
+	"\x04seen\x18\x06 \x01(\v2\x18.rivven.ledger.v1.CountsR\x04seen\"q\n" +
+	"\x05Ended\x126\n" +
+	"\bidentity\x18\x01 \x01(\v2\x1a.rivven.ledger.v1.IdentityR\bidentity\x120\n" +
+	"\x06counts\x18\x02 \x01(\v2\x18.rivven.ledger.v1.CountsR\x06counts\"o\n" +
 	"\x06Parcel\x12\x1a\n" +
 	"\bmessages\x18\x01 \x03(\fR\bmessages\x12\x16\n" +
-	"\x06commit\x18\x02 \x01(\x04R\x06commit\"=\n" +
+	"\x06commit\x18\x02 \x01(\x04R\x06commit\x121\n" +
+	"\aentries\x18\x03 \x03(\v2\x17.rivven.ledger.v1.EntryR\aentries\"=\n" +
 	"\aParcels\x122\n" +
-	"\aparcels\x18\x01 \x03(\v2\x18.rivven.ledger.v1.ParcelR\aparcels\"&\n" +
+	"\aparcels\x18\x01 \x03(\v2\x18.rivven.ledger.v1.ParcelR\aparcels\"Y\n" +
 	"\bDelivery\x12\x1a\n" +
-	"\bmessages\x18\x01 \x03(\fR\bmessages\"I\n" +
+	"\bmessages\x18\x01 \x03(\fR\bmessages\x121\n" +
+	"\aentries\x18\x02 \x03(\v2\x17.rivven.ledger.v1.EntryR\aentries\"I\n" +
 	"\x04List\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\tR\x03ids\x12\x1b\n" +
 	"\tonly_open\x18\x02 \x01(\bR\bonlyOpen\x12\x12\n" +
@@ -1683,55 +2037,70 @@ func file_internal_ledger_ledger_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_ledger_ledger_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_internal_ledger_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_internal_ledger_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_internal_ledger_ledger_proto_goTypes = []any{
 	(Fate)(0),           // 0: rivven.ledger.v1.Fate
 	(Refusal)(0),        // 1: rivven.ledger.v1.Refusal
 	(*Refused)(nil),     // 2: rivven.ledger.v1.Refused
 	(*Identity)(nil),    // 3: rivven.ledger.v1.Identity
 	(*Receiver)(nil),    // 4: rivven.ledger.v1.Receiver
-	(*Init)(nil),        // 5: rivven.ledger.v1.Init
-	(*Initialized)(nil), // 6: rivven.ledger.v1.Initialized
-	(*Join)(nil),        // 7: rivven.ledger.v1.Join
-	(*Joined)(nil),      // 8: rivven.ledger.v1.Joined
-	(*End)(nil),         // 9: rivven.ledger.v1.End
-	(*Parcel)(nil),      // 10: rivven.ledger.v1.Parcel
-	(*Parcels)(nil),     // 11: rivven.ledger.v1.Parcels
-	(*Delivery)(nil),    // 12: rivven.ledger.v1.Delivery
-	(*List)(nil),        // 13: rivven.ledger.v1.List
-	(*Listing)(nil),     // 14: rivven.ledger.v1.Listing
-	(*Producer)(nil),    // 15: rivven.ledger.v1.Producer
-	(*Transaction)(nil), // 16: rivven.ledger.v1.Transaction
-	(*Abort)(nil),       // 17: rivven.ledger.v1.Abort
-	(*GetStatus)(nil),   // 18: rivven.ledger.v1.GetStatus
-	(*Status)(nil),      // 19: rivven.ledger.v1.Status
-	(*Loss)(nil),        // 20: rivven.ledger.v1.Loss
-	(*Place)(nil),       // 21: rivven.ledger.v1.Place
-	(*ListLosses)(nil),  // 22: rivven.ledger.v1.ListLosses
-	(*Losses)(nil),      // 23: rivven.ledger.v1.Losses
-	(*Decide)(nil),      // 24: rivven.ledger.v1.Decide
+	(*Counts)(nil),      // 5: rivven.ledger.v1.Counts
+	(*Outdated)(nil),    // 6: rivven.ledger.v1.Outdated
+	(*Init)(nil),        // 7: rivven.ledger.v1.Init
+	(*Initialized)(nil), // 8: rivven.ledger.v1.Initialized
+	(*Join)(nil),        // 9: rivven.ledger.v1.Join
+	(*Joined)(nil),      // 10: rivven.ledger.v1.Joined
+	(*Entry)(nil),       // 11: rivven.ledger.v1.Entry
+	(*End)(nil),         // 12: rivven.ledger.v1.End
+	(*Ended)(nil),       // 13: rivven.ledger.v1.Ended
+	(*Parcel)(nil),      // 14: rivven.ledger.v1.Parcel
+	(*Parcels)(nil),     // 15: rivven.ledger.v1.Parcels
+	(*Delivery)(nil),    // 16: rivven.ledger.v1.Delivery
+	(*List)(nil),        // 17: rivven.ledger.v1.List
+	(*Listing)(nil),     // 18: rivven.ledger.v1.Listing
+	(*Producer)(nil),    // 19: rivven.ledger.v1.Producer
+	(*Transaction)(nil), // 20: rivven.ledger.v1.Transaction
+	(*Abort)(nil),       // 21: rivven.ledger.v1.Abort
+	(*GetStatus)(nil),   // 22: rivven.ledger.v1.GetStatus
+	(*Status)(nil),      // 23: rivven.ledger.v1.Status
+	(*Loss)(nil),        // 24: rivven.ledger.v1.Loss
+	(*Place)(nil),       // 25: rivven.ledger.v1.Place
+	(*ListLosses)(nil),  // 26: rivven.ledger.v1.ListLosses
+	(*Losses)(nil),      // 27: rivven.ledger.v1.Losses
+	(*Decide)(nil),      // 28: rivven.ledger.v1.Decide
 }
 var file_internal_ledger_ledger_proto_depIdxs = []int32{
 	1,  // 0: rivven.ledger.v1.Refused.refusal:type_name -> rivven.ledger.v1.Refusal
-	3,  // 1: rivven.ledger.v1.Init.current:type_name -> rivven.ledger.v1.Identity
-	3,  // 2: rivven.ledger.v1.Initialized.identity:type_name -> rivven.ledger.v1.Identity
-	3,  // 3: rivven.ledger.v1.Join.identity:type_name -> rivven.ledger.v1.Identity
-	4,  // 4: rivven.ledger.v1.Join.receiver:type_name -> rivven.ledger.v1.Receiver
-	3,  // 5: rivven.ledger.v1.End.identity:type_name -> rivven.ledger.v1.Identity
-	10, // 6: rivven.ledger.v1.Parcels.parcels:type_name -> rivven.ledger.v1.Parcel
-	15, // 7: rivven.ledger.v1.Listing.producers:type_name -> rivven.ledger.v1.Producer
-	3,  // 8: rivven.ledger.v1.Producer.identity:type_name -> rivven.ledger.v1.Identity
-	0,  // 9: rivven.ledger.v1.Producer.last:type_name -> rivven.ledger.v1.Fate
-	16, // 10: rivven.ledger.v1.Producer.open:type_name -> rivven.ledger.v1.Transaction
-	4,  // 11: rivven.ledger.v1.Transaction.receivers:type_name -> rivven.ledger.v1.Receiver
-	15, // 12: rivven.ledger.v1.Status.oldest:type_name -> rivven.ledger.v1.Producer
-	21, // 13: rivven.ledger.v1.Loss.places:type_name -> rivven.ledger.v1.Place
-	20, // 14: rivven.ledger.v1.Losses.losses:type_name -> rivven.ledger.v1.Loss
-	15, // [15:15] is the sub-list for method output_type
-	15, // [15:15] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	5,  // 1: rivven.ledger.v1.Outdated.counts:type_name -> rivven.ledger.v1.Counts
+	3,  // 2: rivven.ledger.v1.Init.current:type_name -> rivven.ledger.v1.Identity
+	5,  // 3: rivven.ledger.v1.Init.seen:type_name -> rivven.ledger.v1.Counts
+	3,  // 4: rivven.ledger.v1.Initialized.identity:type_name -> rivven.ledger.v1.Identity
+	5,  // 5: rivven.ledger.v1.Initialized.counts:type_name -> rivven.ledger.v1.Counts
+	3,  // 6: rivven.ledger.v1.Join.identity:type_name -> rivven.ledger.v1.Identity
+	4,  // 7: rivven.ledger.v1.Join.receiver:type_name -> rivven.ledger.v1.Receiver
+	11, // 8: rivven.ledger.v1.Join.entries:type_name -> rivven.ledger.v1.Entry
+	5,  // 9: rivven.ledger.v1.Join.seen:type_name -> rivven.ledger.v1.Counts
+	5,  // 10: rivven.ledger.v1.Joined.counts:type_name -> rivven.ledger.v1.Counts
+	3,  // 11: rivven.ledger.v1.End.identity:type_name -> rivven.ledger.v1.Identity
+	5,  // 12: rivven.ledger.v1.End.seen:type_name -> rivven.ledger.v1.Counts
+	3,  // 13: rivven.ledger.v1.Ended.identity:type_name -> rivven.ledger.v1.Identity
+	5,  // 14: rivven.ledger.v1.Ended.counts:type_name -> rivven.ledger.v1.Counts
+	11, // 15: rivven.ledger.v1.Parcel.entries:type_name -> rivven.ledger.v1.Entry
+	14, // 16: rivven.ledger.v1.Parcels.parcels:type_name -> rivven.ledger.v1.Parcel
+	11, // 17: rivven.ledger.v1.Delivery.entries:type_name -> rivven.ledger.v1.Entry
+	19, // 18: rivven.ledger.v1.Listing.producers:type_name -> rivven.ledger.v1.Producer
+	3,  // 19: rivven.ledger.v1.Producer.identity:type_name -> rivven.ledger.v1.Identity
+	0,  // 20: rivven.ledger.v1.Producer.last:type_name -> rivven.ledger.v1.Fate
+	20, // 21: rivven.ledger.v1.Producer.open:type_name -> rivven.ledger.v1.Transaction
+	4,  // 22: rivven.ledger.v1.Transaction.receivers:type_name -> rivven.ledger.v1.Receiver
+	19, // 23: rivven.ledger.v1.Status.oldest:type_name -> rivven.ledger.v1.Producer
+	25, // 24: rivven.ledger.v1.Loss.places:type_name -> rivven.ledger.v1.Place
+	24, // 25: rivven.ledger.v1.Losses.losses:type_name -> rivven.ledger.v1.Loss
+	26, // [26:26] is the sub-list for method output_type
+	26, // [26:26] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_internal_ledger_ledger_proto_init() }
@@ -1745,7 +2114,7 @@ func file_internal_ledger_ledger_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_ledger_ledger_proto_rawDesc), len(file_internal_ledger_ledger_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   23,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

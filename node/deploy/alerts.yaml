@@ -613,7 +613,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Records of lost transactions wait for a decision
-          description: Readers skip records that may have been committed, and the retention may remove them.
+          description: Readers wait before these records until you reveal or discard them.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenrecordshidden
 
       - alert: RivvenLedgerSearching

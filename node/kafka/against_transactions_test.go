@@ -240,8 +240,15 @@ func sentOffsetsScript(s *side, isOld bool) {
 	look("aborted")
 	s.sendOffsets("a first offset", p, p.offsets(group, orders, 8, 1))
 	s.ask("a later offset", p.offsets(group, orders, 9, 1))
-	s.finish("another commit", p, true)
+	p = s.finish("another commit", p, true)
 	look("committed again")
+	other := s.transactional("other", 600_000, isOld)
+	s.sendOffsets("before later ones", p, p.offsets(group, orders, 5, 0, 1, 2))
+	s.ask("a later plain commit", plainCommitOf(other.offsets(group, orders, 9, 0)))
+	s.sendOffsets("of a later transaction", other, other.offsets(group, orders, 7, 1))
+	s.finish("the later transaction", other, true)
+	s.finish("the earlier transaction", p, true)
+	look("overtaken")
 	s.ask("the deletion", &kmsg.DeleteGroupsRequest{Groups: []string{group}})
 	look("deleted")
 }
@@ -307,4 +314,10 @@ func transactionToolsScript(s *side) {
 		return s.try(stableOffsetsOf(orders, -1, 0)).(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0].Offset >= 2
 	})
 	s.ask("a marker that commits", idle.marker(other, true))
+}
+
+func plainCommitOf(r *kmsg.TxnOffsetCommitRequest) *kmsg.OffsetCommitRequest {
+	t, p := r.Topics[0], r.Topics[0].Partitions[0]
+	partitions := []kmsg.OffsetCommitRequestTopicPartition{{Partition: p.Partition, Offset: p.Offset, LeaderEpoch: -1}}
+	return &kmsg.OffsetCommitRequest{Group: r.Group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{Topic: t.Topic, Partitions: partitions}}}
 }

@@ -48,5 +48,5 @@ func Topics(pattern string, s storage.Storage) ringactor.Kind {
 // Props returns the actor that [Topics] runs for a replica. You need it only to add middleware, and then
 // call [ringactor.Topics] yourself.
 func Props(r topic.Replica, s storage.Storage) *actor.Props {
-	return replica.Props(r, s, connectCleaner)
+	return replica.Props(r, s, connectCleaner, connectLedger)
 }

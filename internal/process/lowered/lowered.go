@@ -62,6 +62,13 @@ const (
 	// Of the status, which only tests in real time need.
 	LongTransaction
 
+	// Of the ledger of transactions. With fewer NumbersPerBlock, it skips the others.
+	TransactionalIDs
+	OpenTransactions
+	TransactionOffsetBytes
+	GroupOffsetBytes
+	NumbersPerBlock
+
 	// Count is the number of names.
 	Count
 )

@@ -604,7 +604,7 @@ var (
 		Link:    "operate/transactions.md#after-a-restore-or-a-repair",
 		Alert: &Alert{
 			Name: "RivvenRecordsHidden", For: time.Minute, Critical: true,
-			Description: "Readers skip records that may have been committed, and the retention may remove them.",
+			Description: "Readers wait before these records until you reveal or discard them.",
 		},
 	})
 	LedgerSearching = declare(Type{

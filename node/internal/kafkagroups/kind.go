@@ -168,7 +168,8 @@ func (g group) dispatch(message proto.Message) (proto.Message, error) {
 	case *groupspb.Commit:
 		return answerWith(g.commit(m)), nil
 	case *groupspb.CheckCommit:
-		return answerWith(g.checkTransaction(m)), nil
+		code := g.checkTransaction(m)
+		return &groupspb.Answer{Code: int32(code), PlainCommits: g.mark().PlainCommits}, nil
 	case *ledger.Delivery:
 		g.deliver(m)
 		return nil, nil // the ledger's node may not know our types

@@ -20,6 +20,12 @@ import (
 //   - A plain commit or a deletion first waits for the committed parcels, which would otherwise undo it.
 //
 // The mark lasts as long as the group. It is an item, so that it can also outlast the group's deletion while a transaction may be open.
+//
+// As in Kafka, the offset that was sent last wins, and not the one that arrives last. So each offset has an order:
+//
+//	a transaction sends 5   the mark has counted 3 plain commits, and the ledger numbers the entry 80   order (3, 80)
+//	a plain commit of 9                                                                                 order (4, 0)
+//	the transaction commits, and its 5 is dropped
 
 const (
 	// markRenewal is the age at which a further transaction renews the mark. Renewing it each time would cost a write.
@@ -30,13 +36,35 @@ const (
 
 func (g group) isMarked() bool { return markItems.Len(g.turn) > 0 }
 
-// markAge returns the time since the mark was renewed, which is very long for a group without one.
-func (g group) markAge() time.Duration {
+// mark returns an empty mark for a group without one.
+func (g group) mark() *groupspb.Mark {
 	mark, _ := markItems.Get(g.turn, markName)
-	return g.turn.Time().Sub(time.UnixMilli(mark.GetRenewedMs()))
+	return cmp.Or(mark, &groupspb.Mark{})
 }
 
-func (g group) renewMark() { markItems.Put(g.turn, markName, &groupspb.Mark{RenewedMs: g.now()}) }
+// markAge returns the time since the mark was renewed, which is very long for a group without one.
+func (g group) markAge() time.Duration { return g.turn.Time().Sub(time.UnixMilli(g.mark().RenewedMs)) }
+
+// renewMark also raises its count to at least plainCommits.
+func (g group) renewMark(plainCommits uint64) {
+	markItems.Put(g.turn, markName, &groupspb.Mark{RenewedMs: g.now(), PlainCommits: max(g.mark().PlainCommits, plainCommits)})
+}
+
+// countPlainCommit returns the commit's order, or nil if the group doesn't count.
+func (g group) countPlainCommit() *groupspb.Order {
+	if !g.isMarked() || g.mark().PlainCommits == 0 {
+		return nil
+	}
+	mark := g.mark()
+	mark.PlainCommits++
+	markItems.Put(g.turn, markName, mark)
+	return &groupspb.Order{PlainCommits: mark.PlainCommits}
+}
+
+// replaces reports whether a transaction's offset was sent after another one. Below feature level 13 it has no order, and always wins.
+func replaces(order, other *groupspb.Order) bool {
+	return order == nil || cmp.Or(cmp.Compare(order.PlainCommits, other.GetPlainCommits()), cmp.Compare(order.Sent, other.GetSent())) >= 0
+}
 
 // checkTransaction decides whether a transaction may commit offsets, and marks the group if so. Unlike a plain commit, it
 // passes while the members wait for their assignments, and a producer that names no member may commit at any time.
@@ -44,17 +72,21 @@ func (g group) checkTransaction(c *groupspb.CheckCommit) Code {
 	if code := g.checkProducersMember(c); code != 0 {
 		return code
 	}
+	var plainCommits uint64
+	if c.WantsOrder {
+		plainCommits = 1
+	}
 	switch {
 	case !g.exists() && !c.MayCreate:
 		return NoSuchGroup
 	case !g.hasRoomFor(c.Topics):
 		return TooManyOffsets
-	case g.exists() && g.isMarked() && g.markAge() < markRenewal:
+	case g.exists() && g.isMarked() && g.markAge() < markRenewal && g.mark().PlainCommits >= plainCommits:
 		return 0
 	}
 	g.Format = format
 	g.Owner = cmp.Or(g.Owner, c.Owner)
-	g.renewMark()
+	g.renewMark(plainCommits)
 	if len(g.Members) == 0 {
 		g.restartRetention()
 	}
@@ -80,24 +112,39 @@ func (g group) checkProducersMember(c *groupspb.CheckCommit) Code {
 	}
 }
 
-// deliver stores the offsets of committed transactions. It checks nothing, because their records are visible already.
-// The ledger's limit on a group's parcels keeps it within the limits of a turn (see maxDelivered).
+// deliver stores the offsets of committed transactions. It refuses nothing, because their records are visible already.
+// The ledger's limit on a group's parcels keeps it within the limits of a turn (see [ledger.MinEntryBytes]).
 func (g group) deliver(d *ledger.Delivery) {
-	if !g.isMarked() {
-		g.renewMark()
-	}
-	var topics []*groupspb.TopicOffsets
 	var owner string
-	for _, offsets := range decodeOffsets(d.Messages) {
-		topics, owner = append(topics, offsets.Topics...), cmp.Or(owner, offsets.Owner)
+	var plainCommits uint64
+	for _, offsets := range decodeOffsets(d.Messages, d.Entries) {
+		owner = cmp.Or(owner, offsets.Owner)
+		plainCommits = max(plainCommits, offsets.PlainCommits)
+		for _, t := range offsets.Topics {
+			for _, o := range t.Offsets {
+				if stored, _ := offsetItems.Get(g.turn, offsetName(t.Topic, o.Partition)); replaces(o.Order, stored.GetOrder()) {
+					g.storeOffset(t, o, o.Order)
+				}
+			}
+		}
 	}
-	g.storeOffsets(topics, owner)
+	if !g.isMarked() || g.mark().PlainCommits < plainCommits { // a repair has taken the group back in time
+		g.renewMark(plainCommits)
+	}
+	g.onOffsetsStored(owner)
 }
 
-// decodeOffsets reads the messages of a parcel. Only [Client.CommitInTransaction] writes those, so none is malformed.
-func decodeOffsets(messages [][]byte) (all []*groupspb.TransactionalOffsets) {
+// decodeOffsets reads the contents of parcels, and gives the offsets of entries their orders. Only [Client.CommitInTransaction]
+// writes those, so none is malformed.
+func decodeOffsets(messages [][]byte, entries []*ledger.Entry) (all []*groupspb.TransactionalOffsets) {
 	for _, message := range messages {
 		if offsets := new(groupspb.TransactionalOffsets); proto.Unmarshal(message, offsets) == nil {
+			all = append(all, offsets)
+		}
+	}
+	for _, e := range entries {
+		if offsets := new(groupspb.TransactionalOffsets); proto.Unmarshal(e.Value, offsets) == nil {
+			offsets.Topics[0].Offsets[0].Order = &groupspb.Order{PlainCommits: offsets.PlainCommits, Sent: e.Sent}
 			all = append(all, offsets)
 		}
 	}

@@ -18,12 +18,7 @@ import (
 )
 
 const (
-	// maxDelivered limits the offsets in all parcels of a group. A delivery must never fail, but its turn reads each offset
-	// that it replaces, with up to 4 KiB of metadata, and may read only 16 MiB.
-	maxDelivered = 3600
-	// minOffsetBytes makes the ledger enforce that, which counts only bytes. A message with smaller offsets is padded.
-	minOffsetBytes = ledger.MaxReceiverBytes / maxDelivered
-	// MaxTransactionOffsets is how many of those fit into one transaction.
+	// MaxTransactionOffsets is for how many partitions one transaction may have offsets.
 	MaxTransactionOffsets = 2400
 
 	// A request that waits for deliveries asks the ledger again after a pause that doubles between these two.
@@ -38,6 +33,7 @@ type Transaction struct {
 	ID       string
 	Producer *ledger.Identity
 	// MayAdd means that the producer needn't have added the group to the transaction, nor have begun it (KIP-890).
+	// Such a producer also gets a new epoch for each transaction.
 	MayAdd bool
 }
 
@@ -50,52 +46,89 @@ func (c *Client) CommitInTransaction(ctx context.Context, group string, who *gro
 	if !ValidName(group) {
 		return InvalidGroup
 	}
-	join := func(message []byte, dooms bool) error {
-		_, err := c.ledger(c.system).Join(ctx, &ledger.Join{
-			Id: tx.ID, Identity: tx.Producer, MayAdd: tx.MayAdd, Receiver: ReceiverOf(group), Message: message, Doom: dooms,
-		})
+	join := func(m *ledger.Join) error {
+		m.Id = tx.ID
+		m.Identity = tx.Producer
+		m.MayAdd = tx.MayAdd
+		m.KeepsEpoch = !tx.MayAdd
+		m.Receiver = ReceiverOf(group)
+		_, err := c.ledger(c.system).Join(ctx, m)
 		return err
 	}
-	message, err := encodeOffsets(topics, c.user)
+	check := &groupspb.CheckCommit{Caller: who, Topics: topics, Owner: c.user, WantsOrder: c.ledger(c.system).TakesEntries()}
+	plainCommits, err := c.checkTransaction(ctx, group, check)
+	var offsets *ledger.Join
 	if err == nil {
-		err = c.checkTransaction(ctx, group, who, topics)
+		offsets, err = encodeOffsets(check, plainCommits)
 	}
 	if err == nil {
-		err = join(message, false)
+		err = join(offsets)
 	}
 	if err == nil {
-		err = c.checkTransaction(ctx, group, who, topics)
+		_, err = c.checkTransaction(ctx, group, check)
 	}
 	// Even a refusal by the first check dooms, because an earlier attempt of this request may have stored the offsets.
 	if _, isRefused := errors.AsType[Code](err); isRefused {
-		if failure := join(nil, true); failure != nil {
+		if failure := join(&ledger.Join{Doom: true}); failure != nil {
 			return failure
 		}
 	}
 	return err
 }
 
-func encodeOffsets(topics []*groupspb.TopicOffsets, owner string) ([]byte, error) {
-	offsets, count := &groupspb.TransactionalOffsets{Topics: topics, Owner: owner}, 0
+func countOffsets(topics []*groupspb.TopicOffsets) (count int) {
 	for _, t := range topics {
 		count += len(t.Offsets)
 	}
-	size := proto.Size(offsets)
-	if count > MaxTransactionOffsets || size > ledger.MaxMessageBytes {
-		return nil, TooManyOffsets
-	}
-	offsets.Padding = make([]byte, max(count*minOffsetBytes-size, 0))
-	return proto.Marshal(offsets)
+	return count
 }
 
-func (c *Client) checkTransaction(ctx context.Context, group string, who *groupspb.Caller, topics []*groupspb.TopicOffsets) error {
-	if err := checkCaller(group, who); err != nil {
-		return err
+// encodeOffsets returns a Join with an entry for each partition.
+func encodeOffsets(check *groupspb.CheckCommit, plainCommits uint64) (*ledger.Join, error) {
+	if !check.WantsOrder {
+		return encodeAsMessage(check)
 	}
-	return c.creating(ctx, group, func(mayCreate bool) error {
-		_, err := c.ask(ctx, group, &groupspb.CheckCommit{Caller: who, Topics: topics, Owner: c.user, MayCreate: mayCreate})
+	join, owner := &ledger.Join{}, check.Owner
+	for _, t := range check.Topics {
+		for _, o := range t.Offsets {
+			one := &groupspb.TopicOffsets{Topic: t.Topic, TopicId: t.TopicId, Offsets: []*groupspb.Offset{o}}
+			value, err := proto.Marshal(&groupspb.TransactionalOffsets{
+				Topics: []*groupspb.TopicOffsets{one}, Owner: owner, PlainCommits: plainCommits,
+			})
+			if err != nil {
+				return nil, err
+			}
+			join.Entries = append(join.Entries, &ledger.Entry{Key: offsetName(t.Topic, o.Partition), Value: value})
+			owner = "" // one entry is enough to bring it
+		}
+	}
+	return join, nil
+}
+
+// encodeAsMessage is for a cluster that still has a node below feature level 13.
+func encodeAsMessage(check *groupspb.CheckCommit) (*ledger.Join, error) {
+	offsets := &groupspb.TransactionalOffsets{Topics: check.Topics, Owner: check.Owner}
+	offsets.Padding = make([]byte, max(countOffsets(check.Topics)*ledger.MinEntryBytes-proto.Size(offsets), 0))
+	message, err := proto.Marshal(offsets)
+	return &ledger.Join{Message: message}, err
+}
+
+// checkTransaction returns the count of the group's mark.
+func (c *Client) checkTransaction(ctx context.Context, group string, check *groupspb.CheckCommit) (plainCommits uint64, err error) {
+	if err := checkCaller(group, check.Caller); err != nil {
+		return 0, err
+	}
+	if countOffsets(check.Topics) > MaxTransactionOffsets || proto.Size(check) > ledger.MaxMessageBytes {
+		return 0, TooManyOffsets
+	}
+	err = c.creating(ctx, group, func(mayCreate bool) error {
+		attempt := proto.CloneOf(check)
+		attempt.MayCreate = mayCreate
+		answer, err := c.ask(ctx, group, attempt)
+		plainCommits = answer.GetPlainCommits()
 		return err
 	})
+	return plainCommits, err
 }
 
 func (c *Client) parcels(ctx context.Context, group string) ([]*ledger.Parcel, error) {
@@ -161,7 +194,7 @@ func (c *Client) CurrentOffsets(ctx context.Context, group string, topics []stri
 	}
 	open, travelling := offsetSet{}, offsetSet{}
 	for _, p := range parcels {
-		for _, offsets := range decodeOffsets(p.Messages) {
+		for _, offsets := range decodeOffsets(p.Messages, p.Entries) {
 			if p.Commit == 0 {
 				open.add(offsets.Topics)
 			} else {
@@ -187,8 +220,14 @@ type placedOffset struct {
 func (s offsetSet) add(topics []*groupspb.TopicOffsets) {
 	for _, t := range topics {
 		for _, o := range t.Offsets {
-			s[offsetName(t.Topic, o.Partition)] = placedOffset{t.Topic, t.TopicId, o}
+			s.put(offsetName(t.Topic, o.Partition), placedOffset{t.Topic, t.TopicId, o})
 		}
+	}
+}
+
+func (s offsetSet) put(name string, o placedOffset) {
+	if replaces(o.offset.Order, s[name].offset.GetOrder()) {
+		s[name] = o
 	}
 }
 
@@ -201,7 +240,7 @@ func (s offsetSet) over(page []*groupspb.TopicOffsets, from, next string) (merge
 	all.add(page)
 	for name, o := range s {
 		if name >= from && (next == "" || name < next) {
-			all[name] = o
+			all.put(name, o)
 		}
 	}
 	var last *groupspb.TopicOffsets

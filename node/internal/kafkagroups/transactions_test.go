@@ -30,12 +30,21 @@ type stagedLedger struct {
 	onJoin, onRead func()
 	// outage is the error for all requests, or nil.
 	outage error
+	// isOld stands for a cluster below feature level 13.
+	isOld bool
+	sent  uint64
 }
+
+func (l *stagedLedger) TakesEntries() bool { return !l.isOld }
 
 func (l *stagedLedger) Join(_ context.Context, j *ledger.Join) (uint64, error) {
 	l.isDoomed = l.isDoomed || j.Doom
-	if j.Message != nil {
-		l.parcels = append(l.parcels, &ledger.Parcel{Messages: [][]byte{j.Message}})
+	if j.Message != nil || j.Entries != nil {
+		l.sent++
+		for _, e := range j.Entries {
+			e.Key, e.Sent = "", l.sent
+		}
+		l.parcels = append(l.parcels, &ledger.Parcel{Messages: [][]byte{j.Message}, Entries: j.Entries})
 		if l.onJoin != nil {
 			l.onJoin()
 		}
@@ -105,6 +114,7 @@ func (s stage) deliver() {
 	d := &ledger.Delivery{}
 	for _, p := range s.parcels {
 		d.Messages = append(d.Messages, p.Messages...)
+		d.Entries = append(d.Entries, p.Entries...)
 	}
 	if s.parcels = nil; len(d.Messages) > 0 {
 		_, err := ringactor.Request[*emptypb.Empty](s.t.Context(), s.Harness, s.kind, "billing", d)
@@ -224,6 +234,41 @@ func TestChangesWaitForOffsetsOnTheirWay(t *testing.T) {
 	}
 }
 
+func TestOffsetThatWasSentLastWins(t *testing.T) {
+	onStage(t, func(s stage) {
+		commitPlainly := func(offsets *groupspb.TopicOffsets) {
+			s.must(s.client.Commit(s.t.Context(), "billing", outsider, offsets))
+		}
+		s.must(s.send(outsider, offsetsAt(0, 5), offsetsAt(1, 5), offsetsAt(2, 5)))
+		commitPlainly(offsetsAt(0, 9))
+		commitPlainly(offsetsAt(3, 9))
+		s.must(s.send(outsider, offsetsAt(1, 7), offsetsAt(3, 7)))
+		slices.Reverse(s.parcels) // the second transaction commits first
+		for i, p := range s.parcels {
+			p.Commit = uint64(i + 1)
+		}
+		const want = "orders/0=9 orders/1=7 orders/2=5 orders/3=7"
+		s.expectCurrent(want)
+		s.deliver()
+		s.expectCurrent(want)
+	})
+}
+
+func TestOffsetsGoOnThroughTheUpgrade(t *testing.T) {
+	onStage(t, func(s stage) {
+		s.isOld = true
+		s.sendAndCommit(offsetsAt(0, 1), offsetsAt(1, 1))
+		if size := len(s.parcels[0].Messages[0]); size < 2*ledger.MinEntryBytes {
+			s.t.Errorf("an older ledger counts only %d bytes for two offsets", size)
+		}
+		s.isOld = false
+		s.sendAndCommit(offsetsAt(1, 2))
+		s.expectCurrent("orders/0=1 orders/1=2")
+		s.deliver()
+		s.expectCurrent("orders/0=1 orders/1=2")
+	})
+}
+
 func TestMemberThatLeavesWhileItsOffsetsAreStoredDoomsTheTransaction(t *testing.T) {
 	onStage(t, func(s stage) {
 		ann := s.settle("ann", "")
@@ -305,16 +350,13 @@ func TestFullGroupRefusesBeforeTheCommitAndNeverAfterIt(t *testing.T) {
 // It replaces as many offsets as the ledger lets through, and each of those is as large as it can be.
 func TestLargestDeliveryFitsIntoATurn(t *testing.T) {
 	onStage(t, func(s stage) {
-		const step, count = 200, 3600
-		name := strings.Repeat("x", 249)
+		const step, count = 200, ledger.MaxReceiverBytes / ledger.MinEntryBytes
+		name := strings.Repeat("x", 140) // a longer name makes an entry count more
 		for p := int32(0); p < count; p += step {
 			s.commit(outsider, 0, manyOffsets(name, p, p+step, 1<<60, kafkagroups.MaxOffsetMetadata))
 		}
 		s.sendAndCommit(manyOffsets(name, 0, count/2, 2, 0))
 		s.sendAndCommit(manyOffsets(name, count/2, count, 2, 0))
-		if bytes := 2 * len(s.parcels[0].Messages[0]); bytes < ledger.MaxReceiverBytes*99/100 {
-			s.t.Errorf("the ledger has room for far more than these %d bytes", bytes)
-		}
 		s.deliver()
 		if got, _ := s.current(); strings.Count(got, "=2") != count {
 			s.t.Errorf("%d offsets have arrived", strings.Count(got, "=2"))

@@ -2,6 +2,7 @@ package worlds_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/internal/ledger"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
@@ -27,6 +29,8 @@ const (
 	numbersDiffer   = "log transactions: a number is never used twice"
 	lossIsReported  = "log transactions: no committed record is hidden in silence"
 	revealRestores  = "log transactions: revealing brings all committed records back"
+	withinLimits    = "log transactions: a transaction within the limits isn't refused"
+	endIsStable     = "log transactions: the stable end is before the first undecided record"
 	readersAllAgree = "log transactions: all nodes show the same records"
 )
 
@@ -132,7 +136,9 @@ func (k *bookkeeping) checkAll() {
 		}
 		k.Require(allOrNothing, slices.Contains(offsets, strconv.Itoa(x.serial)) == tookEffect[x], "the offsets differ from the records of %+v", x)
 	}
+	k.Require(allOrNothing, !slices.Contains(offsets, "earlier"), "the group has got an offset that its transaction had replaced")
 	k.checkSpans(entries)
+	k.checkStableEnds()
 	k.checkBalances(func(x *txn) bool { return tookEffect[x] }, func(*txn) bool { return false })
 	k.checkCopies(entries)
 }
@@ -148,6 +154,43 @@ func (k *bookkeeping) checkSpans(entries entryLogs) {
 		}
 		k.Require(noneIsSkipped, slices.Equal(s.offsets, want), "a reader was given %+v, want the offsets %v", s, want)
 	}
+}
+
+// checkStableEnds requires that no stable end has passed a record whose commit was only sent later.
+func (k *bookkeeping) checkStableEnds() {
+	for _, x := range k.txns {
+		for _, r := range x.records {
+			for _, s := range k.stableEnds {
+				hasPassed := r.topic == entriesTopic && r.partition == s.partition && r.at.Offset < s.offset
+				k.Require(endIsStable, !hasPassed || x.committedAt == 0 || x.commitAt <= s.toldAt, "%+v has passed %+v of %+v", s, r, x)
+			}
+		}
+	}
+	for p := range uint32(entriesPartitions) {
+		k.firstLost(p)
+	}
+}
+
+// firstLost returns where the readers of an idle partition wait, if they do. Its stable end must be there, or else at its end.
+func (k *bookkeeping) firstLost(partition uint32) (offset uint64, isWaiting bool) {
+	k.insist(nothingHangs, func(ctx context.Context, n *node.Node) error {
+		logs := topiclog.NewClient(n)
+		_, err := readLog(ctx, n, entriesTopic, partition, false)
+		var waits waitsError
+		if isWaiting = errors.As(err, &waits); err != nil && !isWaiting {
+			return err
+		}
+		if !isWaiting {
+			if _, waits.at, err = logs.Bounds(ctx, entriesTopic, partition); err != nil {
+				return err
+			}
+		}
+		offset = waits.at.Offset
+		stable, err := kafkabatch.LogsOf(logs).StableEnds()(ctx, entriesTopic, partition)
+		k.Require(endIsStable, err != nil || stable.Offset == offset, "readers stop at %d, but the stable end is %v", offset, stable)
+		return err
+	})
+	return offset, isWaiting
 }
 
 // checkBalances requires each key's last record that must count, or a later one that may.
@@ -221,6 +264,9 @@ func (k *bookkeeping) checkEntriesOnAllNodes(isIdle bool) {
 			if !isIdle {
 				return nil
 			}
+			if errors.As(err, new(waitsError)) {
+				err = nil
+			}
 			if i == 0 {
 				first = dataOf(events)
 			}
@@ -230,21 +276,16 @@ func (k *bookkeeping) checkEntriesOnAllNodes(isIdle bool) {
 	}
 }
 
-// checkLossesAreReported requires a loss for each stored record that is hidden, although its commit was acknowledged.
+// checkLossesAreReported requires a loss for each place at which readers wait.
 func (k *bookkeeping) checkLossesAreReported(losses []*ledger.Loss) {
-	stored, shown := k.readEntryLogs(true), k.readEntryLogs(false)
-	for _, x := range k.txns {
-		for _, r := range x.records {
-			if x.committedAt == 0 || r.topic != entriesTopic || !r.isAmong(stored[r.partition]) || r.isAmong(shown[r.partition]) {
-				continue
-			}
-			k.Sometimes("a committed record is lost", true)
-			isReported := slices.ContainsFunc(losses, func(l *ledger.Loss) bool {
-				return l.Topic == r.topic && l.First <= x.number && x.number < l.End &&
-					slices.ContainsFunc(l.Places, func(p *ledger.Place) bool { return p.Partition == r.partition && p.Offset <= r.at.Offset })
-			})
-			k.Require(lossIsReported, isReported, "%+v of %+v is hidden, and the losses are %v", r, x, losses)
-		}
+	for p := range uint32(entriesPartitions) {
+		offset, isWaiting := k.firstLost(p)
+		k.Sometimes("readers wait before a lost record", isWaiting)
+		isReported := slices.ContainsFunc(losses, func(l *ledger.Loss) bool {
+			isThere := func(place *ledger.Place) bool { return place.Partition == p && place.Offset == offset }
+			return l.Topic == entriesTopic && slices.ContainsFunc(l.Places, isThere)
+		})
+		k.Require(lossIsReported, isReported || !isWaiting, "readers of partition %d wait at %d, and the losses are %v", p, offset, losses)
 	}
 }
 
@@ -260,6 +301,24 @@ func (k *bookkeeping) checkRevealed() {
 	for _, e := range slices.Concat(entries[:]...) {
 		k.Require(onlyCommitted, mayCount(k.txnOf(e)), "%q was revealed, although %+v was never lost", e.Data, k.txnOf(e))
 	}
+	k.checkSpans(entries)
 	k.RunFor(10 * time.Second) // for the cleaner
+	k.checkNoneIsLeftUncopied()
 	k.checkBalances(func(x *txn) bool { return x.committedAt != 0 }, mayCount)
+}
+
+// checkNoneIsLeftUncopied is about the consumer that has run through a repair. Nobody has reset it.
+func (k *bookkeeping) checkNoneIsLeftUncopied() {
+	k.insist(noneIsSkipped, func(ctx context.Context, n *node.Node) error {
+		copies, err := readLog(ctx, n, copiesTopic, 0, false)
+		texts := dataOf(copies)
+		for _, x := range k.txns {
+			for i, r := range x.records {
+				if x.committedAt != 0 && r.topic == entriesTopic && !slices.Contains(texts, fmt.Sprintf("%d/%d", x.serial, i)) {
+					return fmt.Errorf("the consumer hasn't copied %+v of %+v: %w", r, x, err)
+				}
+			}
+		}
+		return nil
+	})
 }

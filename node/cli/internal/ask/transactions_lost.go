@@ -14,8 +14,7 @@ import (
 )
 
 const (
-	revealWarning = `Lost records that had been aborted, or were still open, become visible too.
-Readers that have passed them don't go back: reset those to the listed offsets.`
+	revealWarning = `Lost records that had been aborted, or were still open, become visible too.`
 	discardWarning = `Lost records that had been committed stay hidden too, so their producer must
 write them again. A processor does that after a restore, but after a repair only
 if you move its offsets back.`
@@ -29,7 +28,7 @@ func (a transactionCommands) lost(o *command.Connection) *cobra.Command {
 		Long: `List the partitions with records whose transactions the ledger doesn't know,
 and the first such offset in each. That happens if a restore or a repair leaves
 the ledger older than the logs, or if a topic comes from another cluster. The
-records are hidden, and kept, until you reveal or discard them.
+records are kept, and readers wait before them, until you reveal or discard them.
 
 While the ledger still searches the logs, it lists what is known and exits with 5.`,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, _ []string) error {

@@ -8,6 +8,6 @@ with "consumers reset NAME --to TIME". The same goes for the groups of Kafka's c
 
 // LedgerWarning is for whatever takes the ledger of transactions back in time.
 const LedgerWarning = `The ledger of transactions goes back in time. That fences all its producers, and
-hides the records of later transactions. Before you let readers go on, run
+makes readers wait before the records of later transactions. Run
 "transactions lost", and reveal or discard what it lists.
 `

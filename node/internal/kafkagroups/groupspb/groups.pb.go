@@ -777,6 +777,7 @@ type StoredOffset struct {
 	Metadata []byte                 `protobuf:"bytes,3,opt,name=metadata,proto3" json:"metadata,omitempty"`
 	// The highest leader epoch of the topic, as the committing node knew it.
 	Epoch         uint64 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Order         *Order `protobuf:"bytes,5,opt,name=order,proto3" json:"order,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -839,6 +840,68 @@ func (x *StoredOffset) GetEpoch() uint64 {
 	return 0
 }
 
+func (x *StoredOffset) GetOrder() *Order {
+	if x != nil {
+		return x.Order
+	}
+	return nil
+}
+
+// Order says when an offset was sent, in a group whose Mark counts. It needs feature level 13.
+type Order struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Mark.plain_commits at that time, including the offset's own commit.
+	PlainCommits uint64 `protobuf:"varint,1,opt,name=plain_commits,json=plainCommits,proto3" json:"plain_commits,omitempty"`
+	// That of the ledger's entry, or 0 for a plain commit.
+	Sent          uint64 `protobuf:"varint,2,opt,name=sent,proto3" json:"sent,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Order) Reset() {
+	*x = Order{}
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Order) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Order) ProtoMessage() {}
+
+func (x *Order) ProtoReflect() protoreflect.Message {
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Order.ProtoReflect.Descriptor instead.
+func (*Order) Descriptor() ([]byte, []int) {
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Order) GetPlainCommits() uint64 {
+	if x != nil {
+		return x.PlainCommits
+	}
+	return 0
+}
+
+func (x *Order) GetSent() uint64 {
+	if x != nil {
+		return x.Sent
+	}
+	return 0
+}
+
 type TopicOffsets struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Topic         string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
@@ -850,7 +913,7 @@ type TopicOffsets struct {
 
 func (x *TopicOffsets) Reset() {
 	*x = TopicOffsets{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[8]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -862,7 +925,7 @@ func (x *TopicOffsets) String() string {
 func (*TopicOffsets) ProtoMessage() {}
 
 func (x *TopicOffsets) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[8]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -875,7 +938,7 @@ func (x *TopicOffsets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicOffsets.ProtoReflect.Descriptor instead.
 func (*TopicOffsets) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{8}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *TopicOffsets) GetTopic() string {
@@ -905,13 +968,14 @@ type Offset struct {
 	Offset        int64                  `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
 	Metadata      []byte                 `protobuf:"bytes,3,opt,name=metadata,proto3" json:"metadata,omitempty"`
 	Epoch         uint64                 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"` // as in StoredOffset
+	Order         *Order                 `protobuf:"bytes,5,opt,name=order,proto3" json:"order,omitempty"`  // never in a request
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Offset) Reset() {
 	*x = Offset{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[9]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -923,7 +987,7 @@ func (x *Offset) String() string {
 func (*Offset) ProtoMessage() {}
 
 func (x *Offset) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[9]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -936,7 +1000,7 @@ func (x *Offset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Offset.ProtoReflect.Descriptor instead.
 func (*Offset) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{9}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Offset) GetPartition() int32 {
@@ -967,6 +1031,13 @@ func (x *Offset) GetEpoch() uint64 {
 	return 0
 }
 
+func (x *Offset) GetOrder() *Order {
+	if x != nil {
+		return x.Order
+	}
+	return nil
+}
+
 // Caller says who sends a request. A client that is no member has the generation -1.
 type Caller struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
@@ -984,7 +1055,7 @@ type Caller struct {
 
 func (x *Caller) Reset() {
 	*x = Caller{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[10]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -996,7 +1067,7 @@ func (x *Caller) String() string {
 func (*Caller) ProtoMessage() {}
 
 func (x *Caller) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[10]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1009,7 +1080,7 @@ func (x *Caller) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Caller.ProtoReflect.Descriptor instead.
 func (*Caller) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{10}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Caller) GetMember() string {
@@ -1074,7 +1145,7 @@ type Join struct {
 
 func (x *Join) Reset() {
 	*x = Join{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[11]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1086,7 +1157,7 @@ func (x *Join) String() string {
 func (*Join) ProtoMessage() {}
 
 func (x *Join) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[11]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1099,7 +1170,7 @@ func (x *Join) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Join.ProtoReflect.Descriptor instead.
 func (*Join) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{11}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Join) GetMember() *Member {
@@ -1178,7 +1249,7 @@ type Sync struct {
 
 func (x *Sync) Reset() {
 	*x = Sync{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[12]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1190,7 +1261,7 @@ func (x *Sync) String() string {
 func (*Sync) ProtoMessage() {}
 
 func (x *Sync) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[12]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1203,7 +1274,7 @@ func (x *Sync) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sync.ProtoReflect.Descriptor instead.
 func (*Sync) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{12}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Sync) GetCaller() *Caller {
@@ -1243,7 +1314,7 @@ type Heartbeat struct {
 
 func (x *Heartbeat) Reset() {
 	*x = Heartbeat{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[13]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1255,7 +1326,7 @@ func (x *Heartbeat) String() string {
 func (*Heartbeat) ProtoMessage() {}
 
 func (x *Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[13]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1268,7 +1339,7 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{13}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Heartbeat) GetCaller() *Caller {
@@ -1300,7 +1371,7 @@ type ConsumerHeartbeat struct {
 
 func (x *ConsumerHeartbeat) Reset() {
 	*x = ConsumerHeartbeat{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[14]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1312,7 +1383,7 @@ func (x *ConsumerHeartbeat) String() string {
 func (*ConsumerHeartbeat) ProtoMessage() {}
 
 func (x *ConsumerHeartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[14]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1325,7 +1396,7 @@ func (x *ConsumerHeartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerHeartbeat.ProtoReflect.Descriptor instead.
 func (*ConsumerHeartbeat) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{14}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ConsumerHeartbeat) GetCaller() *Caller {
@@ -1414,7 +1485,7 @@ type TopicNames struct {
 
 func (x *TopicNames) Reset() {
 	*x = TopicNames{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[15]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1426,7 +1497,7 @@ func (x *TopicNames) String() string {
 func (*TopicNames) ProtoMessage() {}
 
 func (x *TopicNames) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[15]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1439,7 +1510,7 @@ func (x *TopicNames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicNames.ProtoReflect.Descriptor instead.
 func (*TopicNames) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{15}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *TopicNames) GetNames() []string {
@@ -1458,7 +1529,7 @@ type PartitionList struct {
 
 func (x *PartitionList) Reset() {
 	*x = PartitionList{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[16]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1470,7 +1541,7 @@ func (x *PartitionList) String() string {
 func (*PartitionList) ProtoMessage() {}
 
 func (x *PartitionList) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[16]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1483,7 +1554,7 @@ func (x *PartitionList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionList.ProtoReflect.Descriptor instead.
 func (*PartitionList) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{16}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *PartitionList) GetTopics() []*TopicPartitions {
@@ -1506,7 +1577,7 @@ type Resolution struct {
 
 func (x *Resolution) Reset() {
 	*x = Resolution{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[17]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1518,7 +1589,7 @@ func (x *Resolution) String() string {
 func (*Resolution) ProtoMessage() {}
 
 func (x *Resolution) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[17]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1531,7 +1602,7 @@ func (x *Resolution) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resolution.ProtoReflect.Descriptor instead.
 func (*Resolution) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{17}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Resolution) GetSubscription() uint64 {
@@ -1573,7 +1644,7 @@ type Topic struct {
 
 func (x *Topic) Reset() {
 	*x = Topic{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[18]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1585,7 +1656,7 @@ func (x *Topic) String() string {
 func (*Topic) ProtoMessage() {}
 
 func (x *Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[18]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1598,7 +1669,7 @@ func (x *Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Topic.ProtoReflect.Descriptor instead.
 func (*Topic) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{18}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Topic) GetName() string {
@@ -1631,7 +1702,7 @@ type Leave struct {
 
 func (x *Leave) Reset() {
 	*x = Leave{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[19]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1643,7 +1714,7 @@ func (x *Leave) String() string {
 func (*Leave) ProtoMessage() {}
 
 func (x *Leave) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[19]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1656,7 +1727,7 @@ func (x *Leave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Leave.ProtoReflect.Descriptor instead.
 func (*Leave) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{19}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Leave) GetMembers() []*Caller {
@@ -1681,7 +1752,7 @@ type Commit struct {
 
 func (x *Commit) Reset() {
 	*x = Commit{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[20]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1693,7 +1764,7 @@ func (x *Commit) String() string {
 func (*Commit) ProtoMessage() {}
 
 func (x *Commit) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[20]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1706,7 +1777,7 @@ func (x *Commit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commit.ProtoReflect.Descriptor instead.
 func (*Commit) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{20}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Commit) GetCaller() *Caller {
@@ -1746,15 +1817,17 @@ func (x *Commit) GetHasWaited() bool {
 
 // Mark is an item. It says that the ledger of transactions may have offsets for the group, and needs feature level 12.
 type Mark struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	RenewedMs     int64                  `protobuf:"varint,1,opt,name=renewed_ms,json=renewedMs,proto3" json:"renewed_ms,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	RenewedMs int64                  `protobuf:"varint,1,opt,name=renewed_ms,json=renewedMs,proto3" json:"renewed_ms,omitempty"`
+	// Counts the group's plain commits from 1 on, once a CheckCommit has had wants_order.
+	PlainCommits  uint64 `protobuf:"varint,2,opt,name=plain_commits,json=plainCommits,proto3" json:"plain_commits,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Mark) Reset() {
 	*x = Mark{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[21]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1766,7 +1839,7 @@ func (x *Mark) String() string {
 func (*Mark) ProtoMessage() {}
 
 func (x *Mark) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[21]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1779,7 +1852,7 @@ func (x *Mark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mark.ProtoReflect.Descriptor instead.
 func (*Mark) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{21}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Mark) GetRenewedMs() int64 {
@@ -1789,20 +1862,29 @@ func (x *Mark) GetRenewedMs() int64 {
 	return 0
 }
 
+func (x *Mark) GetPlainCommits() uint64 {
+	if x != nil {
+		return x.PlainCommits
+	}
+	return 0
+}
+
 // CheckCommit asks whether a transaction may commit some offsets, and gives the group a Mark. It stores no offset.
 type CheckCommit struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Caller        *Caller                `protobuf:"bytes,1,opt,name=caller,proto3" json:"caller,omitempty"`
-	Topics        []*TopicOffsets        `protobuf:"bytes,2,rep,name=topics,proto3" json:"topics,omitempty"`
-	MayCreate     bool                   `protobuf:"varint,3,opt,name=may_create,json=mayCreate,proto3" json:"may_create,omitempty"` // as in Commit
-	Owner         string                 `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Caller    *Caller                `protobuf:"bytes,1,opt,name=caller,proto3" json:"caller,omitempty"`
+	Topics    []*TopicOffsets        `protobuf:"bytes,2,rep,name=topics,proto3" json:"topics,omitempty"`
+	MayCreate bool                   `protobuf:"varint,3,opt,name=may_create,json=mayCreate,proto3" json:"may_create,omitempty"` // as in Commit
+	Owner     string                 `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"`
+	// Needs feature level 13.
+	WantsOrder    bool `protobuf:"varint,5,opt,name=wants_order,json=wantsOrder,proto3" json:"wants_order,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CheckCommit) Reset() {
 	*x = CheckCommit{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[22]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1814,7 +1896,7 @@ func (x *CheckCommit) String() string {
 func (*CheckCommit) ProtoMessage() {}
 
 func (x *CheckCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[22]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1827,7 +1909,7 @@ func (x *CheckCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckCommit.ProtoReflect.Descriptor instead.
 func (*CheckCommit) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{22}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CheckCommit) GetCaller() *Caller {
@@ -1858,20 +1940,29 @@ func (x *CheckCommit) GetOwner() string {
 	return ""
 }
 
-// TransactionalOffsets is a message in a parcel of the ledger.
+func (x *CheckCommit) GetWantsOrder() bool {
+	if x != nil {
+		return x.WantsOrder
+	}
+	return false
+}
+
+// TransactionalOffsets is the value of an entry in the ledger, with one offset. Below feature level 13 it is a message with many.
 type TransactionalOffsets struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Topics []*TopicOffsets        `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
 	Owner  string                 `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"` // for a group that has none yet
-	// Makes each offset count towards the ledger's limit with at least minOffsetBytes.
-	Padding       []byte `protobuf:"bytes,3,opt,name=padding,proto3" json:"padding,omitempty"`
+	// Makes each offset of a message count as much as an entry.
+	Padding []byte `protobuf:"bytes,3,opt,name=padding,proto3" json:"padding,omitempty"`
+	// In an entry: what the group has answered to its CheckCommit.
+	PlainCommits  uint64 `protobuf:"varint,4,opt,name=plain_commits,json=plainCommits,proto3" json:"plain_commits,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TransactionalOffsets) Reset() {
 	*x = TransactionalOffsets{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[23]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1883,7 +1974,7 @@ func (x *TransactionalOffsets) String() string {
 func (*TransactionalOffsets) ProtoMessage() {}
 
 func (x *TransactionalOffsets) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[23]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1896,7 +1987,7 @@ func (x *TransactionalOffsets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactionalOffsets.ProtoReflect.Descriptor instead.
 func (*TransactionalOffsets) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{23}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *TransactionalOffsets) GetTopics() []*TopicOffsets {
@@ -1920,6 +2011,13 @@ func (x *TransactionalOffsets) GetPadding() []byte {
 	return nil
 }
 
+func (x *TransactionalOffsets) GetPlainCommits() uint64 {
+	if x != nil {
+		return x.PlainCommits
+	}
+	return 0
+}
+
 // ReadOffsets asks for one page.
 type ReadOffsets struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1933,7 +2031,7 @@ type ReadOffsets struct {
 
 func (x *ReadOffsets) Reset() {
 	*x = ReadOffsets{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[24]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1945,7 +2043,7 @@ func (x *ReadOffsets) String() string {
 func (*ReadOffsets) ProtoMessage() {}
 
 func (x *ReadOffsets) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[24]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1958,7 +2056,7 @@ func (x *ReadOffsets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadOffsets.ProtoReflect.Descriptor instead.
 func (*ReadOffsets) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{24}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ReadOffsets) GetTopics() []string {
@@ -1986,7 +2084,7 @@ type ForgetTopic struct {
 
 func (x *ForgetTopic) Reset() {
 	*x = ForgetTopic{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[25]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1998,7 +2096,7 @@ func (x *ForgetTopic) String() string {
 func (*ForgetTopic) ProtoMessage() {}
 
 func (x *ForgetTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[25]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2011,7 +2109,7 @@ func (x *ForgetTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetTopic.ProtoReflect.Descriptor instead.
 func (*ForgetTopic) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{25}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ForgetTopic) GetTopic() string {
@@ -2039,7 +2137,7 @@ type DeleteOffsets struct {
 
 func (x *DeleteOffsets) Reset() {
 	*x = DeleteOffsets{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[26]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2051,7 +2149,7 @@ func (x *DeleteOffsets) String() string {
 func (*DeleteOffsets) ProtoMessage() {}
 
 func (x *DeleteOffsets) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[26]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2064,7 +2162,7 @@ func (x *DeleteOffsets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOffsets.ProtoReflect.Descriptor instead.
 func (*DeleteOffsets) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{26}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *DeleteOffsets) GetTopics() []*TopicPartitions {
@@ -2092,7 +2190,7 @@ type TopicPartitions struct {
 
 func (x *TopicPartitions) Reset() {
 	*x = TopicPartitions{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[27]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2104,7 +2202,7 @@ func (x *TopicPartitions) String() string {
 func (*TopicPartitions) ProtoMessage() {}
 
 func (x *TopicPartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[27]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2117,7 +2215,7 @@ func (x *TopicPartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicPartitions.ProtoReflect.Descriptor instead.
 func (*TopicPartitions) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{27}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *TopicPartitions) GetTopic() string {
@@ -2150,7 +2248,7 @@ type Describe struct {
 
 func (x *Describe) Reset() {
 	*x = Describe{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[28]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2162,7 +2260,7 @@ func (x *Describe) String() string {
 func (*Describe) ProtoMessage() {}
 
 func (x *Describe) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[28]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2175,7 +2273,7 @@ func (x *Describe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Describe.ProtoReflect.Descriptor instead.
 func (*Describe) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{28}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Describe) GetWithMembers() bool {
@@ -2194,7 +2292,7 @@ type Delete struct {
 
 func (x *Delete) Reset() {
 	*x = Delete{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[29]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2206,7 +2304,7 @@ func (x *Delete) String() string {
 func (*Delete) ProtoMessage() {}
 
 func (x *Delete) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[29]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2219,7 +2317,7 @@ func (x *Delete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delete.ProtoReflect.Descriptor instead.
 func (*Delete) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{29}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Delete) GetHasWaited() bool {
@@ -2239,7 +2337,7 @@ type DropIdle struct {
 
 func (x *DropIdle) Reset() {
 	*x = DropIdle{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[30]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2251,7 +2349,7 @@ func (x *DropIdle) String() string {
 func (*DropIdle) ProtoMessage() {}
 
 func (x *DropIdle) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[30]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2264,7 +2362,7 @@ func (x *DropIdle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropIdle.ProtoReflect.Descriptor instead.
 func (*DropIdle) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{30}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *DropIdle) GetIdleSinceMs() int64 {
@@ -2284,7 +2382,7 @@ type Expire struct {
 
 func (x *Expire) Reset() {
 	*x = Expire{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[31]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2296,7 +2394,7 @@ func (x *Expire) String() string {
 func (*Expire) ProtoMessage() {}
 
 func (x *Expire) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[31]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2309,7 +2407,7 @@ func (x *Expire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Expire.ProtoReflect.Descriptor instead.
 func (*Expire) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{31}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Expire) GetMember() string {
@@ -2328,7 +2426,7 @@ type PhaseOver struct {
 
 func (x *PhaseOver) Reset() {
 	*x = PhaseOver{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[32]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2340,7 +2438,7 @@ func (x *PhaseOver) String() string {
 func (*PhaseOver) ProtoMessage() {}
 
 func (x *PhaseOver) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[32]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2353,7 +2451,7 @@ func (x *PhaseOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PhaseOver.ProtoReflect.Descriptor instead.
 func (*PhaseOver) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{32}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{33}
 }
 
 type RetentionOver struct {
@@ -2364,7 +2462,7 @@ type RetentionOver struct {
 
 func (x *RetentionOver) Reset() {
 	*x = RetentionOver{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[33]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2376,7 +2474,7 @@ func (x *RetentionOver) String() string {
 func (*RetentionOver) ProtoMessage() {}
 
 func (x *RetentionOver) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[33]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2389,7 +2487,7 @@ func (x *RetentionOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionOver.ProtoReflect.Descriptor instead.
 func (*RetentionOver) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{33}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{34}
 }
 
 // Answer is the answer to every message.
@@ -2421,14 +2519,16 @@ type Answer struct {
 	// For a Describe of a group whose members all have seats. It replaces members, which could be far larger.
 	ConsumerGroup *Group `protobuf:"bytes,19,opt,name=consumer_group,json=consumerGroup,proto3" json:"consumer_group,omitempty"`
 	// For ReadOffsets and Describe: the group has a Mark.
-	IsMarked      bool `protobuf:"varint,20,opt,name=is_marked,json=isMarked,proto3" json:"is_marked,omitempty"`
+	IsMarked bool `protobuf:"varint,20,opt,name=is_marked,json=isMarked,proto3" json:"is_marked,omitempty"`
+	// For a CheckCommit: that of the Mark.
+	PlainCommits  uint64 `protobuf:"varint,21,opt,name=plain_commits,json=plainCommits,proto3" json:"plain_commits,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[34]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2440,7 +2540,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[34]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2453,7 +2553,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{34}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Answer) GetCode() int32 {
@@ -2596,6 +2696,13 @@ func (x *Answer) GetIsMarked() bool {
 	return false
 }
 
+func (x *Answer) GetPlainCommits() uint64 {
+	if x != nil {
+		return x.PlainCommits
+	}
+	return 0
+}
+
 type MemberView struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -2610,7 +2717,7 @@ type MemberView struct {
 
 func (x *MemberView) Reset() {
 	*x = MemberView{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[35]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2622,7 +2729,7 @@ func (x *MemberView) String() string {
 func (*MemberView) ProtoMessage() {}
 
 func (x *MemberView) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[35]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2635,7 +2742,7 @@ func (x *MemberView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberView.ProtoReflect.Descriptor instead.
 func (*MemberView) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{35}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *MemberView) GetId() string {
@@ -2692,7 +2799,7 @@ type Admit struct {
 
 func (x *Admit) Reset() {
 	*x = Admit{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[36]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2704,7 +2811,7 @@ func (x *Admit) String() string {
 func (*Admit) ProtoMessage() {}
 
 func (x *Admit) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[36]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2717,7 +2824,7 @@ func (x *Admit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Admit.ProtoReflect.Descriptor instead.
 func (*Admit) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{36}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Admit) GetGroup() string {
@@ -2752,7 +2859,7 @@ type Renew struct {
 
 func (x *Renew) Reset() {
 	*x = Renew{}
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[37]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2764,7 +2871,7 @@ func (x *Renew) String() string {
 func (*Renew) ProtoMessage() {}
 
 func (x *Renew) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[37]
+	mi := &file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2777,7 +2884,7 @@ func (x *Renew) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Renew.ProtoReflect.Descriptor instead.
 func (*Renew) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{37}
+	return file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Renew) GetGroup() string {
@@ -2873,21 +2980,26 @@ const file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\n" +
 	"Assignment\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\tR\x06member\x12\x12\n" +
-	"\x04data\x18\x02 \x01(\fR\x04data\"s\n" +
+	"\x04data\x18\x02 \x01(\fR\x04data\"\xa7\x01\n" +
 	"\fStoredOffset\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\tR\atopicId\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x1a\n" +
 	"\bmetadata\x18\x03 \x01(\fR\bmetadata\x12\x14\n" +
-	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\"x\n" +
+	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\x122\n" +
+	"\x05order\x18\x05 \x01(\v2\x1c.rivven.kafkagroups.v1.OrderR\x05order\"@\n" +
+	"\x05Order\x12#\n" +
+	"\rplain_commits\x18\x01 \x01(\x04R\fplainCommits\x12\x12\n" +
+	"\x04sent\x18\x02 \x01(\x04R\x04sent\"x\n" +
 	"\fTopicOffsets\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\tR\atopicId\x127\n" +
-	"\aoffsets\x18\x03 \x03(\v2\x1d.rivven.kafkagroups.v1.OffsetR\aoffsets\"p\n" +
+	"\aoffsets\x18\x03 \x03(\v2\x1d.rivven.kafkagroups.v1.OffsetR\aoffsets\"\xa4\x01\n" +
 	"\x06Offset\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x1a\n" +
 	"\bmetadata\x18\x03 \x01(\fR\bmetadata\x12\x14\n" +
-	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\"\xb8\x01\n" +
+	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\x122\n" +
+	"\x05order\x18\x05 \x01(\v2\x1c.rivven.kafkagroups.v1.OrderR\x05order\"\xb8\x01\n" +
 	"\x06Caller\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\tR\x06member\x12\x1a\n" +
 	"\binstance\x18\x02 \x01(\tR\binstance\x12\x1e\n" +
@@ -2962,20 +3074,24 @@ const file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"may_create\x18\x03 \x01(\bR\tmayCreate\x12\x14\n" +
 	"\x05owner\x18\x04 \x01(\tR\x05owner\x12\x1d\n" +
 	"\n" +
-	"has_waited\x18\x05 \x01(\bR\thasWaited\"%\n" +
+	"has_waited\x18\x05 \x01(\bR\thasWaited\"J\n" +
 	"\x04Mark\x12\x1d\n" +
 	"\n" +
-	"renewed_ms\x18\x01 \x01(\x03R\trenewedMs\"\xb6\x01\n" +
+	"renewed_ms\x18\x01 \x01(\x03R\trenewedMs\x12#\n" +
+	"\rplain_commits\x18\x02 \x01(\x04R\fplainCommits\"\xd7\x01\n" +
 	"\vCheckCommit\x125\n" +
 	"\x06caller\x18\x01 \x01(\v2\x1d.rivven.kafkagroups.v1.CallerR\x06caller\x12;\n" +
 	"\x06topics\x18\x02 \x03(\v2#.rivven.kafkagroups.v1.TopicOffsetsR\x06topics\x12\x1d\n" +
 	"\n" +
 	"may_create\x18\x03 \x01(\bR\tmayCreate\x12\x14\n" +
-	"\x05owner\x18\x04 \x01(\tR\x05owner\"\x83\x01\n" +
+	"\x05owner\x18\x04 \x01(\tR\x05owner\x12\x1f\n" +
+	"\vwants_order\x18\x05 \x01(\bR\n" +
+	"wantsOrder\"\xa8\x01\n" +
 	"\x14TransactionalOffsets\x12;\n" +
 	"\x06topics\x18\x01 \x03(\v2#.rivven.kafkagroups.v1.TopicOffsetsR\x06topics\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x18\n" +
-	"\apadding\x18\x03 \x01(\fR\apadding\"9\n" +
+	"\apadding\x18\x03 \x01(\fR\apadding\x12#\n" +
+	"\rplain_commits\x18\x04 \x01(\x04R\fplainCommits\"9\n" +
 	"\vReadOffsets\x12\x16\n" +
 	"\x06topics\x18\x01 \x03(\tR\x06topics\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\">\n" +
@@ -3002,7 +3118,7 @@ const file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\x06Expire\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\tR\x06member\"\v\n" +
 	"\tPhaseOver\"\x0f\n" +
-	"\rRetentionOver\"\x99\x06\n" +
+	"\rRetentionOver\"\xbe\x06\n" +
 	"\x06Answer\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x122\n" +
 	"\x05phase\x18\x02 \x01(\x0e2\x1c.rivven.kafkagroups.v1.PhaseR\x05phase\x12\x1e\n" +
@@ -3029,7 +3145,8 @@ const file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\vinterval_ms\x18\x12 \x01(\x05R\n" +
 	"intervalMs\x12C\n" +
 	"\x0econsumer_group\x18\x13 \x01(\v2\x1c.rivven.kafkagroups.v1.GroupR\rconsumerGroup\x12\x1b\n" +
-	"\tis_marked\x18\x14 \x01(\bR\bisMarked\"\xa0\x01\n" +
+	"\tis_marked\x18\x14 \x01(\bR\bisMarked\x12#\n" +
+	"\rplain_commits\x18\x15 \x01(\x04R\fplainCommits\"\xa0\x01\n" +
 	"\n" +
 	"MemberView\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
@@ -3067,7 +3184,7 @@ func file_node_internal_kafkagroups_groupspb_groups_proto_rawDescGZIP() []byte {
 }
 
 var file_node_internal_kafkagroups_groupspb_groups_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
+var file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
 var file_node_internal_kafkagroups_groupspb_groups_proto_goTypes = []any{
 	(Phase)(0),                   // 0: rivven.kafkagroups.v1.Phase
 	(*Group)(nil),                // 1: rivven.kafkagroups.v1.Group
@@ -3078,36 +3195,37 @@ var file_node_internal_kafkagroups_groupspb_groups_proto_goTypes = []any{
 	(*Metadata)(nil),             // 6: rivven.kafkagroups.v1.Metadata
 	(*Assignment)(nil),           // 7: rivven.kafkagroups.v1.Assignment
 	(*StoredOffset)(nil),         // 8: rivven.kafkagroups.v1.StoredOffset
-	(*TopicOffsets)(nil),         // 9: rivven.kafkagroups.v1.TopicOffsets
-	(*Offset)(nil),               // 10: rivven.kafkagroups.v1.Offset
-	(*Caller)(nil),               // 11: rivven.kafkagroups.v1.Caller
-	(*Join)(nil),                 // 12: rivven.kafkagroups.v1.Join
-	(*Sync)(nil),                 // 13: rivven.kafkagroups.v1.Sync
-	(*Heartbeat)(nil),            // 14: rivven.kafkagroups.v1.Heartbeat
-	(*ConsumerHeartbeat)(nil),    // 15: rivven.kafkagroups.v1.ConsumerHeartbeat
-	(*TopicNames)(nil),           // 16: rivven.kafkagroups.v1.TopicNames
-	(*PartitionList)(nil),        // 17: rivven.kafkagroups.v1.PartitionList
-	(*Resolution)(nil),           // 18: rivven.kafkagroups.v1.Resolution
-	(*Topic)(nil),                // 19: rivven.kafkagroups.v1.Topic
-	(*Leave)(nil),                // 20: rivven.kafkagroups.v1.Leave
-	(*Commit)(nil),               // 21: rivven.kafkagroups.v1.Commit
-	(*Mark)(nil),                 // 22: rivven.kafkagroups.v1.Mark
-	(*CheckCommit)(nil),          // 23: rivven.kafkagroups.v1.CheckCommit
-	(*TransactionalOffsets)(nil), // 24: rivven.kafkagroups.v1.TransactionalOffsets
-	(*ReadOffsets)(nil),          // 25: rivven.kafkagroups.v1.ReadOffsets
-	(*ForgetTopic)(nil),          // 26: rivven.kafkagroups.v1.ForgetTopic
-	(*DeleteOffsets)(nil),        // 27: rivven.kafkagroups.v1.DeleteOffsets
-	(*TopicPartitions)(nil),      // 28: rivven.kafkagroups.v1.TopicPartitions
-	(*Describe)(nil),             // 29: rivven.kafkagroups.v1.Describe
-	(*Delete)(nil),               // 30: rivven.kafkagroups.v1.Delete
-	(*DropIdle)(nil),             // 31: rivven.kafkagroups.v1.DropIdle
-	(*Expire)(nil),               // 32: rivven.kafkagroups.v1.Expire
-	(*PhaseOver)(nil),            // 33: rivven.kafkagroups.v1.PhaseOver
-	(*RetentionOver)(nil),        // 34: rivven.kafkagroups.v1.RetentionOver
-	(*Answer)(nil),               // 35: rivven.kafkagroups.v1.Answer
-	(*MemberView)(nil),           // 36: rivven.kafkagroups.v1.MemberView
-	(*Admit)(nil),                // 37: rivven.kafkagroups.v1.Admit
-	(*Renew)(nil),                // 38: rivven.kafkagroups.v1.Renew
+	(*Order)(nil),                // 9: rivven.kafkagroups.v1.Order
+	(*TopicOffsets)(nil),         // 10: rivven.kafkagroups.v1.TopicOffsets
+	(*Offset)(nil),               // 11: rivven.kafkagroups.v1.Offset
+	(*Caller)(nil),               // 12: rivven.kafkagroups.v1.Caller
+	(*Join)(nil),                 // 13: rivven.kafkagroups.v1.Join
+	(*Sync)(nil),                 // 14: rivven.kafkagroups.v1.Sync
+	(*Heartbeat)(nil),            // 15: rivven.kafkagroups.v1.Heartbeat
+	(*ConsumerHeartbeat)(nil),    // 16: rivven.kafkagroups.v1.ConsumerHeartbeat
+	(*TopicNames)(nil),           // 17: rivven.kafkagroups.v1.TopicNames
+	(*PartitionList)(nil),        // 18: rivven.kafkagroups.v1.PartitionList
+	(*Resolution)(nil),           // 19: rivven.kafkagroups.v1.Resolution
+	(*Topic)(nil),                // 20: rivven.kafkagroups.v1.Topic
+	(*Leave)(nil),                // 21: rivven.kafkagroups.v1.Leave
+	(*Commit)(nil),               // 22: rivven.kafkagroups.v1.Commit
+	(*Mark)(nil),                 // 23: rivven.kafkagroups.v1.Mark
+	(*CheckCommit)(nil),          // 24: rivven.kafkagroups.v1.CheckCommit
+	(*TransactionalOffsets)(nil), // 25: rivven.kafkagroups.v1.TransactionalOffsets
+	(*ReadOffsets)(nil),          // 26: rivven.kafkagroups.v1.ReadOffsets
+	(*ForgetTopic)(nil),          // 27: rivven.kafkagroups.v1.ForgetTopic
+	(*DeleteOffsets)(nil),        // 28: rivven.kafkagroups.v1.DeleteOffsets
+	(*TopicPartitions)(nil),      // 29: rivven.kafkagroups.v1.TopicPartitions
+	(*Describe)(nil),             // 30: rivven.kafkagroups.v1.Describe
+	(*Delete)(nil),               // 31: rivven.kafkagroups.v1.Delete
+	(*DropIdle)(nil),             // 32: rivven.kafkagroups.v1.DropIdle
+	(*Expire)(nil),               // 33: rivven.kafkagroups.v1.Expire
+	(*PhaseOver)(nil),            // 34: rivven.kafkagroups.v1.PhaseOver
+	(*RetentionOver)(nil),        // 35: rivven.kafkagroups.v1.RetentionOver
+	(*Answer)(nil),               // 36: rivven.kafkagroups.v1.Answer
+	(*MemberView)(nil),           // 37: rivven.kafkagroups.v1.MemberView
+	(*Admit)(nil),                // 38: rivven.kafkagroups.v1.Admit
+	(*Renew)(nil),                // 39: rivven.kafkagroups.v1.Renew
 }
 var file_node_internal_kafkagroups_groupspb_groups_proto_depIdxs = []int32{
 	0,  // 0: rivven.kafkagroups.v1.Group.phase:type_name -> rivven.kafkagroups.v1.Phase
@@ -3115,36 +3233,38 @@ var file_node_internal_kafkagroups_groupspb_groups_proto_depIdxs = []int32{
 	5,  // 2: rivven.kafkagroups.v1.Group.invitations:type_name -> rivven.kafkagroups.v1.Invitation
 	2,  // 3: rivven.kafkagroups.v1.Group.subscriptions:type_name -> rivven.kafkagroups.v1.Subscription
 	3,  // 4: rivven.kafkagroups.v1.Group.tables:type_name -> rivven.kafkagroups.v1.Table
-	10, // 5: rivven.kafkagroups.v1.TopicOffsets.offsets:type_name -> rivven.kafkagroups.v1.Offset
-	4,  // 6: rivven.kafkagroups.v1.Join.member:type_name -> rivven.kafkagroups.v1.Member
-	6,  // 7: rivven.kafkagroups.v1.Join.metadata:type_name -> rivven.kafkagroups.v1.Metadata
-	11, // 8: rivven.kafkagroups.v1.Sync.caller:type_name -> rivven.kafkagroups.v1.Caller
-	7,  // 9: rivven.kafkagroups.v1.Sync.assignments:type_name -> rivven.kafkagroups.v1.Assignment
-	11, // 10: rivven.kafkagroups.v1.Heartbeat.caller:type_name -> rivven.kafkagroups.v1.Caller
-	11, // 11: rivven.kafkagroups.v1.ConsumerHeartbeat.caller:type_name -> rivven.kafkagroups.v1.Caller
-	16, // 12: rivven.kafkagroups.v1.ConsumerHeartbeat.names:type_name -> rivven.kafkagroups.v1.TopicNames
-	17, // 13: rivven.kafkagroups.v1.ConsumerHeartbeat.owned:type_name -> rivven.kafkagroups.v1.PartitionList
-	18, // 14: rivven.kafkagroups.v1.ConsumerHeartbeat.resolution:type_name -> rivven.kafkagroups.v1.Resolution
-	28, // 15: rivven.kafkagroups.v1.PartitionList.topics:type_name -> rivven.kafkagroups.v1.TopicPartitions
-	19, // 16: rivven.kafkagroups.v1.Resolution.topics:type_name -> rivven.kafkagroups.v1.Topic
-	11, // 17: rivven.kafkagroups.v1.Leave.members:type_name -> rivven.kafkagroups.v1.Caller
-	11, // 18: rivven.kafkagroups.v1.Commit.caller:type_name -> rivven.kafkagroups.v1.Caller
-	9,  // 19: rivven.kafkagroups.v1.Commit.topics:type_name -> rivven.kafkagroups.v1.TopicOffsets
-	11, // 20: rivven.kafkagroups.v1.CheckCommit.caller:type_name -> rivven.kafkagroups.v1.Caller
-	9,  // 21: rivven.kafkagroups.v1.CheckCommit.topics:type_name -> rivven.kafkagroups.v1.TopicOffsets
-	9,  // 22: rivven.kafkagroups.v1.TransactionalOffsets.topics:type_name -> rivven.kafkagroups.v1.TopicOffsets
-	28, // 23: rivven.kafkagroups.v1.DeleteOffsets.topics:type_name -> rivven.kafkagroups.v1.TopicPartitions
-	0,  // 24: rivven.kafkagroups.v1.Answer.phase:type_name -> rivven.kafkagroups.v1.Phase
-	36, // 25: rivven.kafkagroups.v1.Answer.members:type_name -> rivven.kafkagroups.v1.MemberView
-	9,  // 26: rivven.kafkagroups.v1.Answer.topics:type_name -> rivven.kafkagroups.v1.TopicOffsets
-	2,  // 27: rivven.kafkagroups.v1.Answer.subscription:type_name -> rivven.kafkagroups.v1.Subscription
-	28, // 28: rivven.kafkagroups.v1.Answer.assigned:type_name -> rivven.kafkagroups.v1.TopicPartitions
-	1,  // 29: rivven.kafkagroups.v1.Answer.consumer_group:type_name -> rivven.kafkagroups.v1.Group
-	30, // [30:30] is the sub-list for method output_type
-	30, // [30:30] is the sub-list for method input_type
-	30, // [30:30] is the sub-list for extension type_name
-	30, // [30:30] is the sub-list for extension extendee
-	0,  // [0:30] is the sub-list for field type_name
+	9,  // 5: rivven.kafkagroups.v1.StoredOffset.order:type_name -> rivven.kafkagroups.v1.Order
+	11, // 6: rivven.kafkagroups.v1.TopicOffsets.offsets:type_name -> rivven.kafkagroups.v1.Offset
+	9,  // 7: rivven.kafkagroups.v1.Offset.order:type_name -> rivven.kafkagroups.v1.Order
+	4,  // 8: rivven.kafkagroups.v1.Join.member:type_name -> rivven.kafkagroups.v1.Member
+	6,  // 9: rivven.kafkagroups.v1.Join.metadata:type_name -> rivven.kafkagroups.v1.Metadata
+	12, // 10: rivven.kafkagroups.v1.Sync.caller:type_name -> rivven.kafkagroups.v1.Caller
+	7,  // 11: rivven.kafkagroups.v1.Sync.assignments:type_name -> rivven.kafkagroups.v1.Assignment
+	12, // 12: rivven.kafkagroups.v1.Heartbeat.caller:type_name -> rivven.kafkagroups.v1.Caller
+	12, // 13: rivven.kafkagroups.v1.ConsumerHeartbeat.caller:type_name -> rivven.kafkagroups.v1.Caller
+	17, // 14: rivven.kafkagroups.v1.ConsumerHeartbeat.names:type_name -> rivven.kafkagroups.v1.TopicNames
+	18, // 15: rivven.kafkagroups.v1.ConsumerHeartbeat.owned:type_name -> rivven.kafkagroups.v1.PartitionList
+	19, // 16: rivven.kafkagroups.v1.ConsumerHeartbeat.resolution:type_name -> rivven.kafkagroups.v1.Resolution
+	29, // 17: rivven.kafkagroups.v1.PartitionList.topics:type_name -> rivven.kafkagroups.v1.TopicPartitions
+	20, // 18: rivven.kafkagroups.v1.Resolution.topics:type_name -> rivven.kafkagroups.v1.Topic
+	12, // 19: rivven.kafkagroups.v1.Leave.members:type_name -> rivven.kafkagroups.v1.Caller
+	12, // 20: rivven.kafkagroups.v1.Commit.caller:type_name -> rivven.kafkagroups.v1.Caller
+	10, // 21: rivven.kafkagroups.v1.Commit.topics:type_name -> rivven.kafkagroups.v1.TopicOffsets
+	12, // 22: rivven.kafkagroups.v1.CheckCommit.caller:type_name -> rivven.kafkagroups.v1.Caller
+	10, // 23: rivven.kafkagroups.v1.CheckCommit.topics:type_name -> rivven.kafkagroups.v1.TopicOffsets
+	10, // 24: rivven.kafkagroups.v1.TransactionalOffsets.topics:type_name -> rivven.kafkagroups.v1.TopicOffsets
+	29, // 25: rivven.kafkagroups.v1.DeleteOffsets.topics:type_name -> rivven.kafkagroups.v1.TopicPartitions
+	0,  // 26: rivven.kafkagroups.v1.Answer.phase:type_name -> rivven.kafkagroups.v1.Phase
+	37, // 27: rivven.kafkagroups.v1.Answer.members:type_name -> rivven.kafkagroups.v1.MemberView
+	10, // 28: rivven.kafkagroups.v1.Answer.topics:type_name -> rivven.kafkagroups.v1.TopicOffsets
+	2,  // 29: rivven.kafkagroups.v1.Answer.subscription:type_name -> rivven.kafkagroups.v1.Subscription
+	29, // 30: rivven.kafkagroups.v1.Answer.assigned:type_name -> rivven.kafkagroups.v1.TopicPartitions
+	1,  // 31: rivven.kafkagroups.v1.Answer.consumer_group:type_name -> rivven.kafkagroups.v1.Group
+	32, // [32:32] is the sub-list for method output_type
+	32, // [32:32] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_node_internal_kafkagroups_groupspb_groups_proto_init() }
@@ -3152,14 +3272,14 @@ func file_node_internal_kafkagroups_groupspb_groups_proto_init() {
 	if File_node_internal_kafkagroups_groupspb_groups_proto != nil {
 		return
 	}
-	file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[14].OneofWrappers = []any{}
+	file_node_internal_kafkagroups_groupspb_groups_proto_msgTypes[15].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc), len(file_node_internal_kafkagroups_groupspb_groups_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   38,
+			NumMessages:   39,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

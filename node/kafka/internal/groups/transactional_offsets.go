@@ -22,7 +22,7 @@ import (
 // We store them in the ledger, and check them as [Handlers.OffsetCommit] does. If the group refuses them, the transaction can
 // only be aborted. Kafka leaves that to the client.
 func (h *Handlers) TxnOffsetCommit(c *wire.Call, r *kmsg.TxnOffsetCommitRequest, out *kmsg.TxnOffsetCommitResponse) {
-	ctx, cancel := context.WithTimeout(c.Ctx, groupsTimeout)
+	ctx, cancel := c.ForLedger(groupsTimeout)
 	defer cancel()
 	err := c.CheckTransactionalID(r.TransactionalID)
 	if err == nil {

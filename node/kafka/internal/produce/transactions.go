@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -97,7 +98,9 @@ func (p *produceRequest) join(topic string) error {
 	case tx.err != nil && (tx.refusedTopic == "" || tx.refusedTopic == topic):
 		return tx.err
 	}
-	ctx, cancel := context.WithTimeout(p.Awake, p.timeout)
+	// A batch that has queued in the socket for longer is recognized by its sequence (repeats.go).
+	waited := func() time.Duration { return p.Now() - p.Began }
+	ctx, cancel := context.WithTimeout(ledger.WithWait(p.Awake, waited), p.timeout)
 	defer cancel()
 	others := slices.DeleteFunc(tx.ahead, func(name string) bool { return name == topic || !p.mayJoin(name) })
 	tx.ahead = nil
@@ -123,7 +126,8 @@ func (p *produceRequest) mayJoin(topic string) bool {
 
 func (p *produceRequest) askLedger(ctx context.Context, topics []string) error {
 	tx := p.transaction
-	number, err := p.Ledger.Join(ctx, &ledger.Join{Id: tx.id, Identity: tx.producer, MayAdd: p.Version >= firstWithImplicitAdd, Topics: topics})
+	isNewer := p.Version >= firstWithImplicitAdd
+	number, err := p.Ledger.Join(ctx, &ledger.Join{Id: tx.id, Identity: tx.producer, MayAdd: isNewer, KeepsEpoch: !isNewer, Topics: topics})
 	switch {
 	case err != nil:
 		return err

@@ -27,6 +27,8 @@ type Call struct {
 	cancel context.CancelFunc
 	// Began is when the request's header was read, by the server's clock.
 	Began time.Duration
+	// arrivedAt is the earliest time at which the request can have reached the node.
+	arrivedAt time.Time
 	// Awake is for changes that go on when the client has gone. It ends if the process stands still, and CheckFresh sets it.
 	Awake context.Context
 

@@ -42,6 +42,10 @@ type Conn struct {
 	last *Call
 	// queueEmptyAt is the last time at which no request was known to be queued. Only the reading goroutine uses it.
 	queueEmptyAt time.Time
+	// The latest request was first seen at peekedAt, and came no earlier than arrivedAt. They differ while hasBacklog
+	// is true (see noteArrival).
+	peekedAt, arrivedAt time.Time
+	hasBacklog          bool
 	// awaitedFirstResponse means that the client has waited for a first answer before it sent anything else (see noteOpening).
 	awaitedFirstResponse bool
 	// openedAt is a time of the server's clock.
@@ -119,6 +123,7 @@ func (c *Conn) readRequests() error {
 		since := time.Now()
 		_, err := c.in.Peek(1)
 		c.noteSilence(since)
+		c.noteArrival(since)
 		if !c.setInRequest(err == nil) {
 			return nil
 		}

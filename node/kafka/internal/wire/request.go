@@ -69,6 +69,7 @@ func (c *Conn) newCall(h header) *Call {
 	c.open <- struct{}{}
 	call := &Call{server: c.server, route: c.server.byKey[h.key], conn: c, header: h, Principal: c.authenticate(), Began: c.server.Now(), done: make(chan struct{})}
 	call.Ctx, call.cancel = context.WithCancel(c.ctx)
+	call.arrivedAt = c.arrivedAt
 	call.RequestMemory.Account = &c.requests
 	call.AnswerMemory.Account = &c.answers
 	if c.last != nil {

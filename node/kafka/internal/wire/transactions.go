@@ -1,8 +1,10 @@
 package wire
 
 import (
+	"context"
 	"errors"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -48,6 +50,30 @@ func (c *Call) CheckDescribeTransaction(id string) error {
 		return c.Forbid(kerr.TransactionalIDAuthorizationFailed, id)
 	}
 	return nil
+}
+
+// noteArrival is called when a request's first byte has been read. The reader began to wait for it at since.
+//
+// The reader stands still while the request before is served, and further ones may queue in the socket meanwhile. So after such
+// a stall, all requests count as being as old as the stall, until the reader has had to wait for one.
+func (c *Conn) noteArrival(since time.Time) {
+	const shortestWait, shortestStall = time.Millisecond, 100 * time.Millisecond
+	now := time.Now()
+	switch {
+	case now.Sub(since) > shortestWait || c.peekedAt.IsZero():
+		c.hasBacklog = false
+	case since.Sub(c.peekedAt) > shortestStall:
+		c.hasBacklog = true
+	}
+	c.peekedAt = now
+	if !c.hasBacklog {
+		c.arrivedAt = now
+	}
+}
+
+// ForLedger returns the context for a request that changes a transaction. It tells the ledger's client how old the request may be.
+func (c *Call) ForLedger(timeout time.Duration) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ledger.WithWait(c.Ctx, func() time.Duration { return time.Since(c.arrivedAt) }), timeout)
 }
 
 // FromLedger is [errcode.FromLedger] for this request. It logs a limit that was reached, because most answers have no room for a text.

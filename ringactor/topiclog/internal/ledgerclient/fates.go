@@ -81,14 +81,8 @@ func (k *cache) learn(h history, index uint64, committed, aborted ledgerkind.Bit
 		block = &ledgerkind.Block{Committed: make([]byte, ledgerkind.BlockSize/8), Aborted: make([]byte, ledgerkind.BlockSize/8)}
 		k.blocks[index] = block
 	}
-	merge(block.Committed, committed)
-	merge(block.Aborted, aborted)
-}
-
-func merge(into, from []byte) {
-	for i := range min(len(into), len(from)) {
-		into[i] |= from[i]
-	}
+	ledgerkind.Bitmap(block.Committed).Merge(committed)
+	ledgerkind.Bitmap(block.Aborted).Merge(aborted)
 }
 
 // Resolve sets the fates of some runs of a log, which are in the order of their offsets. It asks the ledger only about numbers
@@ -97,6 +91,29 @@ func merge(into, from []byte) {
 //
 // A run is lost only once the ledger has stored where it is, and only until an operator has decided.
 func (c *Client) Resolve(ctx context.Context, log dispatch.Name, runs []ledger.Run) error {
+	if err := c.readFates(ctx, runs); err != nil {
+		return err
+	}
+	var lost []*ledger.Run
+	for i := range runs {
+		if runs[i].Fate == ledger.Lost {
+			lost = append(lost, &runs[i])
+		}
+	}
+	return c.reportLost(ctx, log, lost)
+}
+
+// AreDecided reports whether some transactions are all known to be committed or aborted.
+func (c *Client) AreDecided(ctx context.Context, numbers []uint64) bool {
+	runs := make([]ledger.Run, len(numbers))
+	for i, number := range numbers {
+		runs[i].Number = number
+	}
+	return c.readFates(ctx, runs) == nil && !slices.ContainsFunc(runs, ledger.Run.IsUndecided)
+}
+
+// readFates knows nothing of the operator's decisions.
+func (c *Client) readFates(ctx context.Context, runs []ledger.Run) error {
 	h := c.history()
 	missing := c.known.fill(h, runs)
 	if len(missing) == 0 {
@@ -113,18 +130,14 @@ func (c *Client) Resolve(ctx context.Context, log dispatch.Name, runs []ledger.R
 	for i, block := range blocks {
 		c.known.learn(h, missing[i], block.Committed, block.Aborted)
 	}
-	var lost []*ledger.Run
 	for i := range runs {
 		r := &runs[i]
 		if r.Fate == ledger.Open {
 			at, _ := slices.BinarySearch(missing, r.Number/ledgerkind.BlockSize)
 			r.Fate = blocks[at].FateOf(r.Number)
 		}
-		if r.Fate == ledger.Lost {
-			lost = append(lost, r)
-		}
 	}
-	return c.reportLost(ctx, log, lost)
+	return nil
 }
 
 // reportLost tells the ledger of lost runs, and gives them the fates that an operator has decided on.

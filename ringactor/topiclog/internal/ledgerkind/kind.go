@@ -1,8 +1,9 @@
 // Package ledgerkind is the durable actor that decides the transactions of logs. Package ledger has its vocabulary.
 //
 // It has one key, so each request sees all others whole, and a commit is one write. accounts.go follows a producer from
-// its Init to the end of a transaction, numbers.go says what each number means, parcels.go brings offsets to their groups,
-// losses.go handles what a restore or a repair has made unknown, and views.go answers operators.
+// its Init to the end of a transaction, late.go refuses requests that were held up, and forgetting.go makes room for new ids.
+// numbers.go says what each number means, failures.go stores the aborts, parcels.go brings offsets to their groups, losses.go
+// handles what a restore or a repair has made unknown, and views.go answers operators.
 package ledgerkind
 
 import (
@@ -13,9 +14,11 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hupe1980/rivven-cluster/internal/ledger"
+	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
 )
@@ -23,8 +26,9 @@ import (
 // Key, format, and the names of the collections, reminders, calls and activities are a stored format.
 const (
 	// Key is the kind's only key.
-	Key    = "0"
-	format = 1
+	Key = "0"
+	// The ledger takes secondFormat in its first turn at featurelevel.SecondLedger.
+	firstFormat, secondFormat = 1, 2
 
 	closeLostReminder, expiryReminder = "close lost", "expire ids"
 	deliveryCall, searchActivity      = "deliver", "search"
@@ -39,6 +43,12 @@ var (
 	routeItems   = ringactor.Items[string, *Route]("routes")                // by receiverName
 	lossItems    = ringactor.Items[string, *ledger.Loss]("losses")          // by numbered(topic), with the first number
 	verdictItems = ringactor.Items[string, *Verdict]("verdicts")            // the same
+
+	// These need secondFormat, which no longer adds to topicItems.
+	entryItems = ringactor.Items[string, *ledger.Entry]("entries")         // by the parcel's name and the entry's key
+	packItems  = ringactor.Items[uint64, *wrapperspb.BytesValue]("packs")  // by the first block, divided by packBlocks
+	queueItems = ringactor.Items[string, *emptypb.Empty]("queues")         // by account.placeName
+	userItems  = ringactor.Items[string, *wrapperspb.UInt64Value]("users") // the length of the queue, by queueName
 )
 
 // numbered returns the name of an item that sorts by some text, and then by a number.
@@ -60,19 +70,30 @@ type Searcher func(ctx context.Context, n ringactor.Node, since time.Time) error
 
 // New returns the kind.
 func New(search Searcher) ringactor.Kind {
-	return newKind(search, turn.Origin, limits{ids: ledger.MaxIDs, open: ledger.MaxOpen})
+	return newKind(search, func(t *turn.Turn) surroundings {
+		return surroundings{origin: turn.Origin(t), hasSecondLevel: turn.HasLevelSecondLedger(t), low: turn.Lowered(t)}
+	})
 }
 
-// limits are those that are too high for a test to reach.
-type limits struct{ ids, open int }
+// surroundings is what a turn learns from its partition, and what a harness can't change.
+type surroundings struct {
+	origin         uint64
+	hasSecondLevel bool
+	low            *lowered.Limits
+}
 
-func newKind(search Searcher, origin func(*turn.Turn) uint64, most limits) ringactor.Kind {
+func newKind(search Searcher, look func(*turn.Turn) surroundings) ringactor.Kind {
 	handle := func(t *ringactor.Turn, state *State, message proto.Message) (proto.Message, error) {
-		if state.Format > format {
-			return nil, fmt.Errorf("the ledger has the format %d, but this version knows only %d: upgrade the node", state.Format, format)
+		if state.Format > secondFormat {
+			return nil, fmt.Errorf("the ledger has the format %d, but this version knows only %d: upgrade the node",
+				state.Format, secondFormat)
 		}
-		b := book{State: state, turn: t, most: most}
-		b.noticeOrigin(origin((*turn.Turn)(t)))
+		around := look((*turn.Turn)(t))
+		b := book{State: state, turn: t, low: around.low}
+		b.noticeOrigin(around.origin)
+		if around.hasSecondLevel && !b.isSecond() {
+			b.takeSecondFormat()
+		}
 		return b.dispatch(message)
 	}
 	searchLogs := func(ctx context.Context, _ string, m *Search) (*Search, error) {
@@ -86,12 +107,22 @@ func newKind(search Searcher, origin func(*turn.Turn) uint64, most limits) ringa
 // book is the ledger during one turn. All that a turn changes is stored together before its answer leaves, and a turn that
 // changes nothing writes nothing. A request is refused before it changes anything.
 //
-// Between two turns, a number is in openItems exactly if one account has it as its open transaction. That transaction has an
-// item in topicItems for each of its topics, and a reminder for its timeout.
+// Between two turns, a number is in openItems exactly if one account has it as its open transaction. That transaction has a
+// reminder for its timeout.
 type book struct {
 	*State
 	turn *ringactor.Turn
-	most limits
+	low  *lowered.Limits
+}
+
+func (b book) isSecond() bool { return b.Format >= secondFormat }
+
+// takeSecondFormat leaves all items as they are. The sweep for idle ids gives the older accounts their places in a queue.
+func (b book) takeSecondFormat() {
+	b.Format = secondFormat
+	if b.ExpiresIds {
+		b.turn.Remind(expiryReminder, 0, &ExpireIds{})
+	}
 }
 
 func (b book) now() int64 { return b.turn.Time().UnixMilli() }
@@ -134,6 +165,8 @@ func (b book) dispatch(message proto.Message) (proto.Message, error) {
 		return b.decideLosses(m), nil
 	case *Overdue:
 		b.expelNumber(m.Number)
+	case *Redeliver:
+		b.deliver(m.Receiver, b.routeOf(m.Receiver))
 	case *CloseLost:
 		b.closeLost()
 	case *ExpireIds:

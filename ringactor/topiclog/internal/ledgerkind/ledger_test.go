@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hupe1980/rivven-cluster/internal/ledger"
+	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
@@ -23,23 +24,33 @@ type desk struct {
 	*testing.T
 	h            *ringactor.Harness
 	kind, groups ringactor.Kind
-	// origin stands for the partition's. A change is what a restore or a repair looks like to the ledger.
-	origin   uint64
+	// A change of the origin is what a restore or a repair looks like to the ledger.
+	surroundings
 	searches []time.Time
 	// isDeaf makes the groups take deliveries without answering.
 	isDeaf bool
+	// refusal makes them fail deliveries with that reason.
+	refusal string
 }
 
 func newDesk(t *testing.T) *desk {
-	d := &desk{T: t, origin: 1}
+	low := &lowered.Limits{lowered.TransactionalIDs: 600, lowered.OpenTransactions: 20}
+	d := &desk{T: t, surroundings: surroundings{origin: 1, hasSecondLevel: true, low: low}}
 	search := func(_ context.Context, _ ringactor.Node, since time.Time) error {
 		d.searches = append(d.searches, since)
 		return nil
 	}
-	d.kind = newKind(search, func(*turn.Turn) uint64 { return d.origin }, limits{ids: 600, open: 20})
+	d.kind = newKind(search, func(*turn.Turn) surroundings { return d.surroundings })
 	d.groups = ringactor.Durable("groups", func(t *ringactor.Turn, got *wrapperspb.StringValue, message proto.Message) (proto.Message, error) {
 		if delivery, ok := message.(*ledger.Delivery); ok {
-			got.Value += fmt.Sprintf("%s", delivery.Messages)
+			if d.refusal != "" {
+				return nil, ringactor.Refuse(d.refusal, "the group fails")
+			}
+			texts := delivery.Messages
+			for _, e := range delivery.Entries {
+				texts = append(texts, e.Value[:min(len(e.Value), 10)])
+			}
+			got.Value = got.Value[max(len(got.Value)-1000, 0):] + fmt.Sprintf("%s", texts)
 			if d.isDeaf {
 				t.Defer()
 			}
@@ -76,9 +87,34 @@ func (d *desk) refuses(request proto.Message, want ledger.Refusal) {
 	}
 }
 
+// askInTime sends a request that isn't late, so it may name the present counts.
+func askInTime[T proto.Message](d *desk, request proto.Message, seen **ledger.Counts) T {
+	d.Helper()
+	answer := d.ask(request)
+	if outdated, ok := answer.(*ledger.Outdated); ok {
+		*seen = outdated.Counts
+		answer = d.ask(request)
+	}
+	typed, ok := answer.(T)
+	if !ok {
+		d.Fatalf("%T %.200v is answered with %T %v", request, request, answer, answer)
+	}
+	return typed
+}
+
+func (d *desk) start(m *ledger.Init) *ledger.Initialized {
+	d.Helper()
+	return askInTime[*ledger.Initialized](d, m, &m.Seen)
+}
+
 func (d *desk) init(id string) *ledger.Identity {
 	d.Helper()
-	return answerTo[*ledger.Initialized](d, &ledger.Init{Id: id, TimeoutMs: 60_000}).Identity
+	return d.start(&ledger.Init{Id: id, TimeoutMs: 60_000}).Identity
+}
+
+func (d *desk) join(m *ledger.Join) *ledger.Joined {
+	d.Helper()
+	return askInTime[*ledger.Joined](d, m, &m.Seen)
 }
 
 func joining(id string, who *ledger.Identity, topics ...string) *ledger.Join {
@@ -155,9 +191,9 @@ func TestOlderProtocolAddsFirstAndRepeatsItsEnd(t *testing.T) {
 	d.refuses(&ledger.End{Id: "p", Identity: who, Commit: true}, ledger.WrongState)
 	d.begin("p", who)
 	d.refuses(&ledger.Join{Id: "p", Identity: who, Topics: []string{"orders", "other"}}, ledger.WrongState)
-	for range 2 {
-		answerTo[*ledger.Identity](d, &ledger.End{Id: "p", Identity: who, Commit: true})
-	}
+	commit := &ledger.End{Id: "p", Identity: who, Commit: true}
+	askInTime[*ledger.Ended](d, commit, &commit.Seen)
+	answerTo[*ledger.Identity](d, commit)
 	d.refuses(&ledger.End{Id: "p", Identity: who}, ledger.WrongState)
 }
 
@@ -187,44 +223,14 @@ func TestExhaustedEpochsGiveAnotherProducerID(t *testing.T) {
 	}
 }
 
-func TestParcelsArriveInTheOrderOfTheirCommitsAndAgainWithoutAnAnswer(t *testing.T) {
-	d, group := newDesk(t), &ledger.Receiver{Kind: "groups", Key: "g"}
-	who := map[string]*ledger.Identity{}
-	for _, id := range []string{"a", "b", "aborted", "doomed"} {
-		who[id] = d.init(id)
-		for _, text := range []string{id, id, "+"} { // the second is a repeat
-			answerTo[*ledger.Joined](d, &ledger.Join{Id: id, Identity: who[id], MayAdd: true, Receiver: group, Message: []byte(text)})
-		}
-	}
-	if open := answerTo[*ledger.Parcels](d, group).Parcels; len(open) != 4 || open[0].Commit != 0 {
-		t.Errorf("the parcels are %v", open)
-	}
-	answerTo[*ledger.Joined](d, &ledger.Join{Id: "doomed", Identity: who["doomed"], Doom: true})
-	d.refuses(ending("doomed", who["doomed"], true), ledger.Doomed)
-	d.isDeaf = true
-	for _, id := range []string{"b", "aborted", "doomed", "a"} {
-		d.end(id, who[id], len(id) == 1)
-	}
-	if travelling := answerTo[*ledger.Parcels](d, group).Parcels; len(travelling) != 2 || string(travelling[0].Messages[0]) != "b" {
-		t.Errorf("the parcels are %v", travelling)
-	}
-	d.isDeaf = false
-	d.h.Advance(deliveryTimeout)
-	got, err := ringactor.Request[*wrapperspb.StringValue](t.Context(), d.h, d.groups, "g", &wrapperspb.StringValue{})
-	if left := answerTo[*ledger.Parcels](d, group).Parcels; err != nil || got.Value != "[b +][b + a +]" || len(left) > 0 {
-		t.Errorf("the group has got %v, and the parcels %v are left: %v", got, left, err)
-	}
-}
-
 func TestLimits(t *testing.T) {
 	d := newDesk(t)
 	d.refuses(&ledger.Init{Id: "p", TimeoutMs: ledger.MaxTimeout.Milliseconds() + 1}, ledger.Invalid)
 	d.refuses(&ledger.Init{Id: strings.Repeat("p", ledger.MaxIDBytes+1), TimeoutMs: 1}, ledger.Invalid)
 	who := map[int]*ledger.Identity{}
-	for i := range 600 {
+	for i := range 21 {
 		who[i] = d.init(fmt.Sprint(i))
 	}
-	d.refuses(&ledger.Init{Id: "p", TimeoutMs: 1}, ledger.TooManyIDs)
 	for i := range 20 {
 		d.begin(fmt.Sprint(i), who[i])
 	}
@@ -236,36 +242,16 @@ func TestLimits(t *testing.T) {
 	}
 	d.refuses(joining("0", who[0], topics...), ledger.TooLarge)
 	answerTo[*ledger.Joined](d, joining("0", who[0], topics[1:]...))
-	offsets := func(i int, fill string) *ledger.Join {
-		return &ledger.Join{Id: fmt.Sprint(i), Identity: who[i], MayAdd: true, Receiver: &ledger.Receiver{Kind: "groups", Key: "g"}, Message: []byte(strings.Repeat(fill, 300<<10))}
+	offsets := func(i int, key string) *ledger.Join {
+		return sending(fmt.Sprint(i), who[i], key+"="+strings.Repeat(" ", 300<<10))
 	}
-	answerTo[*ledger.Joined](d, offsets(0, "a"))
+	d.join(offsets(0, "a"))
 	d.refuses(offsets(0, "b"), ledger.TooLarge)
-	answerTo[*ledger.Joined](d, offsets(1, "a"))
+	d.join(offsets(1, "a"))
 	d.refuses(offsets(2, "a"), ledger.ReceiverFull)
 	d.end("0", who[0], true)
-	answerTo[*ledger.Joined](d, offsets(2, "a"))
+	d.join(offsets(2, "a"))
 	d.begin("20", who[20])
-}
-
-func TestIdleIDsExpireUnlessTheyHaveAPosition(t *testing.T) {
-	d := newDesk(t)
-	for i := range expirySlice + 50 {
-		d.init(fmt.Sprint(i))
-	}
-	who := d.init("consumer")
-	d.begin("consumer", who)
-	answerTo[*ledger.Identity](d, &ledger.End{Id: "consumer", Identity: who, Commit: true, Position: []byte("cursor")})
-	d.h.Advance(ledger.IdleLimit)
-	if ids := d.status().Ids; ids != expirySlice+51 {
-		t.Errorf("%d ids are left after seven days", ids)
-	}
-	d.h.Advance(expiryPeriod + time.Minute)
-	if started := answerTo[*ledger.Initialized](d, &ledger.Init{Id: "consumer", TimeoutMs: 1}); d.status().Ids != 1 || string(started.Position) != "cursor" {
-		t.Errorf("the ledger has %v, and the consumer %v", d.status(), started)
-	}
-	answerTo[*ledger.Producer](d, &ledger.Abort{Id: "consumer", Forget: true})
-	d.refuses(&ledger.Abort{Id: "consumer"}, ledger.UnknownProducer)
 }
 
 // The timeouts of the open transactions are the first turns after the repair. Each of those may have been committed.

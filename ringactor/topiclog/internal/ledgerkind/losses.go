@@ -11,8 +11,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
-// The records of a lost transaction are hidden, but never in silence. A reader skips them only after the ledger has stored where
-// they are, and after going back in time the ledger searches the logs itself. Each such loss waits for an operator.
+// Readers wait before the records of a lost transaction, but never in silence. They tell the ledger where those are, and after
+// going back in time the ledger searches the logs itself. Each such loss waits for an operator.
 //
 // The operator decides for one topic at a time, because the right answer differs. If a processor's offsets went back with the
 // ledger, it writes the records again, and the lost ones should go. A source doesn't, so its lost records should be revealed.
@@ -20,8 +20,8 @@ import (
 const (
 	// searchMargin allows for the clocks of the logs' leaders, and for the time by which a search goes.
 	searchMargin = time.Minute
-	// closeSlice is how many lost transactions one turn closes. Each can have a thousand topics.
-	closeSlice = 8
+	// One turn closes at most closeSlice lost transactions, and stops once those had closeItems topics and offsets.
+	closeSlice, closeItems = 8, 1000
 )
 
 // onGoneBack starts the search for lost records, from when the first of them can have been written.
@@ -47,13 +47,15 @@ func (b book) onSearched(m *Search) {
 
 // closeLost removes the transactions that earlier eras have left open, so that their offsets no longer hold up any group.
 func (b book) closeLost() {
-	closed := 0
-	for number := range openItems.Before(b.turn, b.era().First) {
-		if closed == closeSlice {
+	closed, items := 0, 0
+	for _, id := range openItems.Before(b.turn, b.era().First) {
+		if closed == closeSlice || items >= closeItems {
 			b.turn.Remind(closeLostReminder, 0, &CloseLost{})
 			return
 		}
-		b.expelNumber(number)
+		a, _ := b.account(id.Value)
+		items += len(a.Producer.Open.Topics) + int(a.MessageBytes)/ledger.MinEntryBytes
+		b.expel(a)
 		closed++
 	}
 }

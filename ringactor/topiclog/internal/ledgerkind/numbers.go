@@ -2,6 +2,7 @@ package ledgerkind
 
 import (
 	"github.com/hupe1980/rivven-cluster/internal/ledger"
+	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
 )
 
@@ -71,8 +72,9 @@ func (b book) isOfEarlierEra(number uint64) bool { return number < b.era().First
 // issue returns a new number. Producers' ids are numbers too, so that no log has seen them before.
 func (b book) issue() uint64 {
 	b.IssuedMs = b.now()
-	b.era().End++
-	return b.era().End - 1
+	number := b.era().End
+	b.era().End += uint64(BlockSize / b.low.Int(lowered.NumbersPerBlock, BlockSize))
+	return number
 }
 
 // noticeOrigin begins a new era if the partition has gone back in time. It precedes every turn. Otherwise an old timeout could
@@ -86,7 +88,8 @@ func (b book) noticeOrigin(origin uint64) {
 	if hasGoneBack && first < b.era().End+eraRoom { // the era is very young, or a clock was wrong
 		first = (b.era().End+eraRoom+origin%eraSpread)/BlockSize*BlockSize + BlockSize
 	}
-	b.Format, b.Origin = format, origin
+	b.Format = max(b.Format, firstFormat)
+	b.Origin = origin
 	b.Eras = append(b.Eras, &Era{First: first, End: first})
 	switch {
 	case hasGoneBack:
@@ -97,29 +100,16 @@ func (b book) noticeOrigin(origin uint64) {
 	}
 }
 
-func (b book) noteFailure(number uint64, fate ledger.Fate) {
-	failures, ok := failureItems.Get(b.turn, number/BlockSize)
-	if !ok {
-		failures = &Failures{}
-	}
-	if fate == ledger.Aborted {
-		failures.Aborted = Bitmap(failures.Aborted).With(number)
-	} else {
-		failures.Lost = Bitmap(failures.Lost).With(number)
-	}
-	failureItems.Put(b.turn, number/BlockSize, failures)
-}
-
 func (b book) readBlocks(m *ReadBlocks) *Blocks {
-	answer := &Blocks{}
+	answer, failures := &Blocks{}, failureReader{book: b}
 	for _, index := range m.Indexes {
-		answer.Blocks = append(answer.Blocks, b.block(index))
+		answer.Blocks = append(answer.Blocks, b.block(index, failures.read(index)))
 	}
 	return answer
 }
 
 // block returns the fates of a block's numbers. Each era begins with a new block.
-func (b book) block(index uint64) *Block {
+func (b book) block(index uint64, failures *Failures) *Block {
 	first := index * BlockSize
 	end := first
 	for _, era := range b.Eras {
@@ -134,7 +124,6 @@ func (b book) block(index uint64) *Block {
 		}
 		open = open.With(number)
 	}
-	failures, _ := failureItems.Get(b.turn, index)
 	aborted, lost := Bitmap(failures.GetAborted()), Bitmap(failures.GetLost())
 	for number := first; number < end; number++ {
 		if !open.Has(number) && !aborted.Has(number) && !lost.Has(number) {

@@ -20,7 +20,8 @@ import (
 // lose the answer, so the ledger sends those parcels again after a while. They then arrive in their order once more, together with
 // any later ones, so a receiver that only overwrites values ends up with the right ones.
 
-const deliveryTimeout = time.Minute
+// redeliveryPause follows a delivery that has failed at once, so that the next one doesn't spin.
+const deliveryTimeout, redeliveryPause = time.Minute, 10 * time.Second
 
 // receiverName has the key's length, so that no receiver's name is a prefix of another's.
 func receiverName(r *ledger.Receiver) string {
@@ -29,6 +30,8 @@ func receiverName(r *ledger.Receiver) string {
 
 // weightOf returns an upper bound on what a message adds to the answer with all parcels of its receiver.
 func weightOf(message []byte) int { return len(message) + 24 }
+
+func weightOfEntry(e *ledger.Entry) int { return max(len(e.Value)+16, ledger.MinEntryBytes) }
 
 // routeOf returns an empty route for a receiver without parcels.
 func (b book) routeOf(r *ledger.Receiver) *Route {
@@ -44,18 +47,64 @@ func (b book) storeRoute(r *ledger.Receiver, route *Route) {
 	}
 }
 
-// endsWith reports whether a message repeats the last one in its parcel.
-func (b book) endsWith(r *ledger.Receiver, number uint64, message []byte) bool {
-	parcel, exists := parcelItems.Get(b.turn, numbered(receiverName(r), number))
-	return exists && bytes.Equal(parcel.Messages[len(parcel.Messages)-1], message)
+// An addition is what a Join puts into a parcel.
+type addition struct {
+	message []byte
+	// entries has each key once.
+	entries []*ledger.Entry
+	// bytes is the weight that the parcel gains. It is negative if larger entries are replaced.
+	bytes int
 }
 
-func (b book) addMessage(r *ledger.Receiver, number uint64, message []byte) {
-	name := numbered(receiverName(r), number)
+func (a addition) isEmpty() bool { return len(a.message) == 0 && len(a.entries) == 0 }
+
+func (b book) additionOf(m *ledger.Join, number uint64) (added addition) {
+	if m.Receiver == nil {
+		return added
+	}
+	name := numbered(receiverName(m.Receiver), number)
+	if len(m.Message) > 0 && !b.endsWith(name, m.Message) {
+		added.message = m.Message
+		added.bytes = weightOf(m.Message)
+	}
+	hasKey := map[string]bool{}
+	for _, e := range slices.Backward(m.Entries) {
+		if hasKey[e.Key] {
+			continue
+		}
+		hasKey[e.Key] = true
+		added.entries = append(added.entries, e)
+		added.bytes += weightOfEntry(e)
+		if replaced, exists := entryItems.Get(b.turn, name+" "+e.Key); exists {
+			added.bytes -= weightOfEntry(replaced)
+		}
+	}
+	return added
+}
+
+// endsWith reports whether a message repeats the last one in a parcel.
+func (b book) endsWith(name string, message []byte) bool {
 	parcel, _ := parcelItems.Get(b.turn, name)
-	parcelItems.Put(b.turn, name, &ledger.Parcel{Messages: append(parcel.GetMessages(), message)})
+	messages := parcel.GetMessages()
+	return len(messages) > 0 && bytes.Equal(messages[len(messages)-1], message)
+}
+
+func (b book) addToParcel(r *ledger.Receiver, number uint64, added addition) {
+	name := numbered(receiverName(r), number)
+	switch parcel, exists := parcelItems.Get(b.turn, name); {
+	case len(added.message) > 0:
+		parcelItems.Put(b.turn, name, &ledger.Parcel{Messages: append(parcel.GetMessages(), added.message)})
+	case !exists:
+		parcelItems.Put(b.turn, name, &ledger.Parcel{})
+	}
+	if len(added.entries) > 0 {
+		sent := b.issue() // numbers keep rising through a restore or a repair
+		for _, e := range added.entries {
+			entryItems.Put(b.turn, name+" "+e.Key, &ledger.Entry{Value: e.Value, Sent: sent})
+		}
+	}
 	route := b.routeOf(r)
-	route.Bytes += uint32(weightOf(message))
+	route.Bytes = uint32(int(route.Bytes) + added.bytes)
 	b.storeRoute(r, route)
 }
 
@@ -63,6 +112,10 @@ func (b book) addMessage(r *ledger.Receiver, number uint64, message []byte) {
 func (b book) removeParcel(route *Route, name string, parcel *ledger.Parcel) {
 	for _, message := range parcel.GetMessages() {
 		route.Bytes -= uint32(weightOf(message))
+	}
+	for entryName, e := range itemsOf(b, entryItems, name) {
+		route.Bytes -= uint32(weightOfEntry(e))
+		entryItems.Delete(b.turn, entryName)
 	}
 	parcelItems.Delete(b.turn, name)
 }
@@ -96,10 +149,10 @@ func (b book) commitParcels(tx *ledger.Transaction) {
 func (b book) deliver(r *ledger.Receiver, route *Route) {
 	delivery := &ledger.Delivery{}
 	route.Sent = 0
-	for _, parcel := range b.parcelsOf(r).Parcels {
-		if parcel.Commit != 0 {
-			delivery.Messages, route.Sent = append(delivery.Messages, parcel.Messages...), parcel.Commit
-		}
+	for _, parcel := range b.listParcels(r, false) {
+		delivery.Messages = append(delivery.Messages, parcel.Messages...)
+		delivery.Entries = append(delivery.Entries, parcel.Entries...)
+		route.Sent = parcel.Commit
 	}
 	if route.Sent != 0 {
 		b.turn.CallWith(r.Kind, r.Key, delivery, ringactor.Named(deliveryCall), ringactor.Timeout(deliveryTimeout))
@@ -107,22 +160,39 @@ func (b book) deliver(r *ledger.Receiver, route *Route) {
 	b.storeRoute(r, route)
 }
 
-// onDelivered takes the outcome of a delivery. Any other failure than a timeout means that the receiver's kind is gone.
+// onDelivered takes the outcome of a delivery. The runtime has many reasons to fail one, such as a full queue, a repair, or a
+// handler that has crashed its process. The offsets are committed, so they are given up only together with their receiver's kind.
 func (b book) onDelivered(r *ledger.Receiver, outcome proto.Message) {
 	route := b.routeOf(r)
-	if failure, _ := outcome.(*ringactor.Failure); failure == nil || failure.Reason != "timeout" {
+	switch failure, hasFailed := outcome.(*ringactor.Failure); {
+	case !hasFailed || failure.Reason == "no_such_kind":
 		for name, parcel := range itemsOf(b, parcelItems, receiverName(r)) {
 			if parcel.Commit != 0 && parcel.Commit <= route.Sent {
 				b.removeParcel(route, name, parcel)
 			}
 		}
+	case failure.Reason != "timeout" && b.isSecond():
+		b.turn.After(redeliveryPause, &Redeliver{Receiver: r})
+		return
 	}
 	b.deliver(r, route)
 }
 
 func (b book) parcelsOf(r *ledger.Receiver) *ledger.Parcels {
+	return &ledger.Parcels{Parcels: b.listParcels(r, true)}
+}
+
+// listParcels returns the committed parcels in the order of their commits, and then perhaps the open ones.
+func (b book) listParcels(r *ledger.Receiver, withOpen bool) []*ledger.Parcel {
 	var committed, open []*ledger.Parcel
-	for _, parcel := range itemsOf(b, parcelItems, receiverName(r)) {
+	for name, stored := range itemsOf(b, parcelItems, receiverName(r)) {
+		if stored.Commit == 0 && !withOpen {
+			continue
+		}
+		parcel := &ledger.Parcel{Messages: stored.Messages, Commit: stored.Commit}
+		for _, e := range itemsOf(b, entryItems, name) {
+			parcel.Entries = append(parcel.Entries, e)
+		}
 		if parcel.Commit != 0 {
 			committed = append(committed, parcel)
 		} else {
@@ -130,5 +200,5 @@ func (b book) parcelsOf(r *ledger.Receiver) *ledger.Parcels {
 		}
 	}
 	slices.SortFunc(committed, func(x, y *ledger.Parcel) int { return cmp.Compare(x.Commit, y.Commit) })
-	return &ledger.Parcels{Parcels: append(committed, open...)}
+	return append(committed, open...)
 }

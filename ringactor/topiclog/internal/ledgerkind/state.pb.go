@@ -246,8 +246,15 @@ type Account struct {
 	Cause    Cause            `protobuf:"varint,3,opt,name=cause,proto3,enum=rivven.ledgerkind.v1.Cause" json:"cause,omitempty"`
 	Position []byte           `protobuf:"bytes,4,opt,name=position,proto3" json:"position,omitempty"`
 	// These two describe the open transaction.
-	IsDoomed      bool   `protobuf:"varint,5,opt,name=is_doomed,json=isDoomed,proto3" json:"is_doomed,omitempty"`
-	MessageBytes  uint32 `protobuf:"varint,6,opt,name=message_bytes,json=messageBytes,proto3" json:"message_bytes,omitempty"`
+	IsDoomed     bool   `protobuf:"varint,5,opt,name=is_doomed,json=isDoomed,proto3" json:"is_doomed,omitempty"`
+	MessageBytes uint32 `protobuf:"varint,6,opt,name=message_bytes,json=messageBytes,proto3" json:"message_bytes,omitempty"`
+	// The other fields need format 2. The tallies are those of rivven.ledger.v1.Counts.
+	Inits  *Tally `protobuf:"bytes,7,opt,name=inits,proto3" json:"inits,omitempty"`
+	Steps  *Tally `protobuf:"bytes,8,opt,name=steps,proto3" json:"steps,omitempty"`
+	Writes *Tally `protobuf:"bytes,9,opt,name=writes,proto3" json:"writes,omitempty"`
+	User   string `protobuf:"bytes,10,opt,name=user,proto3" json:"user,omitempty"`
+	// The time in the name of its place in the user's queue, or 0 if it has none.
+	QueuedMs      int64 `protobuf:"varint,11,opt,name=queued_ms,json=queuedMs,proto3" json:"queued_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -324,6 +331,94 @@ func (x *Account) GetMessageBytes() uint32 {
 	return 0
 }
 
+func (x *Account) GetInits() *Tally {
+	if x != nil {
+		return x.Inits
+	}
+	return nil
+}
+
+func (x *Account) GetSteps() *Tally {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
+}
+
+func (x *Account) GetWrites() *Tally {
+	if x != nil {
+		return x.Writes
+	}
+	return nil
+}
+
+func (x *Account) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *Account) GetQueuedMs() int64 {
+	if x != nil {
+		return x.QueuedMs
+	}
+	return 0
+}
+
+type Tally struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Count uint64                 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
+	// When it has last risen, by the partition's monotonic clock.
+	ElapsedMs     int64 `protobuf:"varint,2,opt,name=elapsed_ms,json=elapsedMs,proto3" json:"elapsed_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Tally) Reset() {
+	*x = Tally{}
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Tally) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Tally) ProtoMessage() {}
+
+func (x *Tally) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Tally.ProtoReflect.Descriptor instead.
+func (*Tally) Descriptor() ([]byte, []int) {
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Tally) GetCount() uint64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *Tally) GetElapsedMs() int64 {
+	if x != nil {
+		return x.ElapsedMs
+	}
+	return 0
+}
+
 // Route is what the ledger knows of a receiver that has parcels.
 type Route struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -337,7 +432,7 @@ type Route struct {
 
 func (x *Route) Reset() {
 	*x = Route{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[3]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -349,7 +444,7 @@ func (x *Route) String() string {
 func (*Route) ProtoMessage() {}
 
 func (x *Route) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[3]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -362,7 +457,7 @@ func (x *Route) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Route.ProtoReflect.Descriptor instead.
 func (*Route) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{3}
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Route) GetBytes() uint32 {
@@ -390,7 +485,7 @@ type Failures struct {
 
 func (x *Failures) Reset() {
 	*x = Failures{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[4]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -402,7 +497,7 @@ func (x *Failures) String() string {
 func (*Failures) ProtoMessage() {}
 
 func (x *Failures) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[4]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -415,7 +510,7 @@ func (x *Failures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failures.ProtoReflect.Descriptor instead.
 func (*Failures) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{4}
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Failures) GetAborted() []byte {
@@ -444,7 +539,7 @@ type Verdict struct {
 
 func (x *Verdict) Reset() {
 	*x = Verdict{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[5]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -456,7 +551,7 @@ func (x *Verdict) String() string {
 func (*Verdict) ProtoMessage() {}
 
 func (x *Verdict) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[5]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -469,7 +564,7 @@ func (x *Verdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Verdict.ProtoReflect.Descriptor instead.
 func (*Verdict) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{5}
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Verdict) GetFirst() uint64 {
@@ -503,7 +598,7 @@ type ReadBlocks struct {
 
 func (x *ReadBlocks) Reset() {
 	*x = ReadBlocks{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[6]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -515,7 +610,7 @@ func (x *ReadBlocks) String() string {
 func (*ReadBlocks) ProtoMessage() {}
 
 func (x *ReadBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[6]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -528,7 +623,7 @@ func (x *ReadBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadBlocks.ProtoReflect.Descriptor instead.
 func (*ReadBlocks) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{6}
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ReadBlocks) GetIndexes() []uint64 {
@@ -547,7 +642,7 @@ type Blocks struct {
 
 func (x *Blocks) Reset() {
 	*x = Blocks{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[7]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -559,7 +654,7 @@ func (x *Blocks) String() string {
 func (*Blocks) ProtoMessage() {}
 
 func (x *Blocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[7]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -572,7 +667,7 @@ func (x *Blocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Blocks.ProtoReflect.Descriptor instead.
 func (*Blocks) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{7}
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Blocks) GetBlocks() []*Block {
@@ -594,7 +689,7 @@ type Block struct {
 
 func (x *Block) Reset() {
 	*x = Block{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[8]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -606,7 +701,7 @@ func (x *Block) String() string {
 func (*Block) ProtoMessage() {}
 
 func (x *Block) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[8]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -619,7 +714,7 @@ func (x *Block) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Block.ProtoReflect.Descriptor instead.
 func (*Block) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{8}
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Block) GetCommitted() []byte {
@@ -655,7 +750,7 @@ type ReportLost struct {
 
 func (x *ReportLost) Reset() {
 	*x = ReportLost{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[9]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -667,7 +762,7 @@ func (x *ReportLost) String() string {
 func (*ReportLost) ProtoMessage() {}
 
 func (x *ReportLost) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[9]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -680,7 +775,7 @@ func (x *ReportLost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportLost.ProtoReflect.Descriptor instead.
 func (*ReportLost) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{9}
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ReportLost) GetTopic() string {
@@ -714,7 +809,7 @@ type Sighting struct {
 
 func (x *Sighting) Reset() {
 	*x = Sighting{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[10]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -726,7 +821,7 @@ func (x *Sighting) String() string {
 func (*Sighting) ProtoMessage() {}
 
 func (x *Sighting) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[10]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -739,7 +834,7 @@ func (x *Sighting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sighting.ProtoReflect.Descriptor instead.
 func (*Sighting) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{10}
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Sighting) GetNumber() uint64 {
@@ -765,7 +860,7 @@ type Fates struct {
 
 func (x *Fates) Reset() {
 	*x = Fates{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[11]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -777,7 +872,7 @@ func (x *Fates) String() string {
 func (*Fates) ProtoMessage() {}
 
 func (x *Fates) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[11]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -790,7 +885,7 @@ func (x *Fates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fates.ProtoReflect.Descriptor instead.
 func (*Fates) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{11}
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Fates) GetFates() []ledger.Fate {
@@ -801,6 +896,7 @@ func (x *Fates) GetFates() []ledger.Fate {
 }
 
 // FindOldest asks when the oldest open transaction of a topic began. The answer is Began, which is empty if there is none.
+// Only nodes below feature level 13 send it.
 type FindOldest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Topic         string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
@@ -810,7 +906,7 @@ type FindOldest struct {
 
 func (x *FindOldest) Reset() {
 	*x = FindOldest{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[12]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -822,7 +918,7 @@ func (x *FindOldest) String() string {
 func (*FindOldest) ProtoMessage() {}
 
 func (x *FindOldest) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[12]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -835,7 +931,7 @@ func (x *FindOldest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindOldest.ProtoReflect.Descriptor instead.
 func (*FindOldest) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{12}
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *FindOldest) GetTopic() string {
@@ -854,7 +950,7 @@ type Began struct {
 
 func (x *Began) Reset() {
 	*x = Began{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[13]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -866,7 +962,7 @@ func (x *Began) String() string {
 func (*Began) ProtoMessage() {}
 
 func (x *Began) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[13]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -879,7 +975,7 @@ func (x *Began) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Began.ProtoReflect.Descriptor instead.
 func (*Began) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{13}
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Began) GetMs() int64 {
@@ -900,7 +996,7 @@ type Decided struct {
 
 func (x *Decided) Reset() {
 	*x = Decided{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[14]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -912,7 +1008,7 @@ func (x *Decided) String() string {
 func (*Decided) ProtoMessage() {}
 
 func (x *Decided) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[14]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -925,7 +1021,7 @@ func (x *Decided) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decided.ProtoReflect.Descriptor instead.
 func (*Decided) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{14}
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Decided) GetNumber() uint64 {
@@ -951,7 +1047,7 @@ type Overdue struct {
 
 func (x *Overdue) Reset() {
 	*x = Overdue{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[15]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -963,7 +1059,7 @@ func (x *Overdue) String() string {
 func (*Overdue) ProtoMessage() {}
 
 func (x *Overdue) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[15]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -976,7 +1072,7 @@ func (x *Overdue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Overdue.ProtoReflect.Descriptor instead.
 func (*Overdue) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{15}
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Overdue) GetNumber() uint64 {
@@ -994,7 +1090,7 @@ type CloseLost struct {
 
 func (x *CloseLost) Reset() {
 	*x = CloseLost{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[16]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1006,7 +1102,7 @@ func (x *CloseLost) String() string {
 func (*CloseLost) ProtoMessage() {}
 
 func (x *CloseLost) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[16]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1019,7 +1115,51 @@ func (x *CloseLost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseLost.ProtoReflect.Descriptor instead.
 func (*CloseLost) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{16}
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{17}
+}
+
+type Redeliver struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Receiver      *ledger.Receiver       `protobuf:"bytes,1,opt,name=receiver,proto3" json:"receiver,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Redeliver) Reset() {
+	*x = Redeliver{}
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Redeliver) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Redeliver) ProtoMessage() {}
+
+func (x *Redeliver) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Redeliver.ProtoReflect.Descriptor instead.
+func (*Redeliver) Descriptor() ([]byte, []int) {
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *Redeliver) GetReceiver() *ledger.Receiver {
+	if x != nil {
+		return x.Receiver
+	}
+	return nil
 }
 
 type ExpireIds struct {
@@ -1031,7 +1171,7 @@ type ExpireIds struct {
 
 func (x *ExpireIds) Reset() {
 	*x = ExpireIds{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[17]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1043,7 +1183,7 @@ func (x *ExpireIds) String() string {
 func (*ExpireIds) ProtoMessage() {}
 
 func (x *ExpireIds) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[17]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1056,7 +1196,7 @@ func (x *ExpireIds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireIds.ProtoReflect.Descriptor instead.
 func (*ExpireIds) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{17}
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ExpireIds) GetFrom() string {
@@ -1078,7 +1218,7 @@ type Search struct {
 
 func (x *Search) Reset() {
 	*x = Search{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[18]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1090,7 +1230,7 @@ func (x *Search) String() string {
 func (*Search) ProtoMessage() {}
 
 func (x *Search) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[18]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1103,7 +1243,7 @@ func (x *Search) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Search.ProtoReflect.Descriptor instead.
 func (*Search) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{18}
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Search) GetSinceMs() int64 {
@@ -1138,14 +1278,24 @@ const file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDesc = "" +
 	"expiresIds\"-\n" +
 	"\x03Era\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x10\n" +
-	"\x03end\x18\x02 \x01(\x04R\x03end\"\x8a\x02\n" +
+	"\x03end\x18\x02 \x01(\x04R\x03end\"\xd6\x03\n" +
 	"\aAccount\x126\n" +
 	"\bproducer\x18\x01 \x01(\v2\x1a.rivven.ledger.v1.ProducerR\bproducer\x126\n" +
 	"\bprevious\x18\x02 \x01(\v2\x1a.rivven.ledger.v1.IdentityR\bprevious\x121\n" +
 	"\x05cause\x18\x03 \x01(\x0e2\x1b.rivven.ledgerkind.v1.CauseR\x05cause\x12\x1a\n" +
 	"\bposition\x18\x04 \x01(\fR\bposition\x12\x1b\n" +
 	"\tis_doomed\x18\x05 \x01(\bR\bisDoomed\x12#\n" +
-	"\rmessage_bytes\x18\x06 \x01(\rR\fmessageBytes\"1\n" +
+	"\rmessage_bytes\x18\x06 \x01(\rR\fmessageBytes\x121\n" +
+	"\x05inits\x18\a \x01(\v2\x1b.rivven.ledgerkind.v1.TallyR\x05inits\x121\n" +
+	"\x05steps\x18\b \x01(\v2\x1b.rivven.ledgerkind.v1.TallyR\x05steps\x123\n" +
+	"\x06writes\x18\t \x01(\v2\x1b.rivven.ledgerkind.v1.TallyR\x06writes\x12\x12\n" +
+	"\x04user\x18\n" +
+	" \x01(\tR\x04user\x12\x1b\n" +
+	"\tqueued_ms\x18\v \x01(\x03R\bqueuedMs\"<\n" +
+	"\x05Tally\x12\x14\n" +
+	"\x05count\x18\x01 \x01(\x04R\x05count\x12\x1d\n" +
+	"\n" +
+	"elapsed_ms\x18\x02 \x01(\x03R\telapsedMs\"1\n" +
 	"\x05Route\x12\x14\n" +
 	"\x05bytes\x18\x01 \x01(\rR\x05bytes\x12\x12\n" +
 	"\x04sent\x18\x02 \x01(\x04R\x04sent\"8\n" +
@@ -1185,7 +1335,9 @@ const file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDesc = "" +
 	"\x04fate\x18\x02 \x01(\x0e2\x16.rivven.ledger.v1.FateR\x04fate\"!\n" +
 	"\aOverdue\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\"\v\n" +
-	"\tCloseLost\"\x1f\n" +
+	"\tCloseLost\"C\n" +
+	"\tRedeliver\x126\n" +
+	"\breceiver\x18\x01 \x01(\v2\x1a.rivven.ledger.v1.ReceiverR\breceiver\"\x1f\n" +
 	"\tExpireIds\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\"5\n" +
 	"\x06Search\x12\x19\n" +
@@ -1210,47 +1362,54 @@ func file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP() []byt
 }
 
 var file_ringactor_topiclog_internal_ledgerkind_state_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_ringactor_topiclog_internal_ledgerkind_state_proto_goTypes = []any{
 	(Cause)(0),              // 0: rivven.ledgerkind.v1.Cause
 	(*State)(nil),           // 1: rivven.ledgerkind.v1.State
 	(*Era)(nil),             // 2: rivven.ledgerkind.v1.Era
 	(*Account)(nil),         // 3: rivven.ledgerkind.v1.Account
-	(*Route)(nil),           // 4: rivven.ledgerkind.v1.Route
-	(*Failures)(nil),        // 5: rivven.ledgerkind.v1.Failures
-	(*Verdict)(nil),         // 6: rivven.ledgerkind.v1.Verdict
-	(*ReadBlocks)(nil),      // 7: rivven.ledgerkind.v1.ReadBlocks
-	(*Blocks)(nil),          // 8: rivven.ledgerkind.v1.Blocks
-	(*Block)(nil),           // 9: rivven.ledgerkind.v1.Block
-	(*ReportLost)(nil),      // 10: rivven.ledgerkind.v1.ReportLost
-	(*Sighting)(nil),        // 11: rivven.ledgerkind.v1.Sighting
-	(*Fates)(nil),           // 12: rivven.ledgerkind.v1.Fates
-	(*FindOldest)(nil),      // 13: rivven.ledgerkind.v1.FindOldest
-	(*Began)(nil),           // 14: rivven.ledgerkind.v1.Began
-	(*Decided)(nil),         // 15: rivven.ledgerkind.v1.Decided
-	(*Overdue)(nil),         // 16: rivven.ledgerkind.v1.Overdue
-	(*CloseLost)(nil),       // 17: rivven.ledgerkind.v1.CloseLost
-	(*ExpireIds)(nil),       // 18: rivven.ledgerkind.v1.ExpireIds
-	(*Search)(nil),          // 19: rivven.ledgerkind.v1.Search
-	(*ledger.Producer)(nil), // 20: rivven.ledger.v1.Producer
-	(*ledger.Identity)(nil), // 21: rivven.ledger.v1.Identity
-	(ledger.Fate)(0),        // 22: rivven.ledger.v1.Fate
+	(*Tally)(nil),           // 4: rivven.ledgerkind.v1.Tally
+	(*Route)(nil),           // 5: rivven.ledgerkind.v1.Route
+	(*Failures)(nil),        // 6: rivven.ledgerkind.v1.Failures
+	(*Verdict)(nil),         // 7: rivven.ledgerkind.v1.Verdict
+	(*ReadBlocks)(nil),      // 8: rivven.ledgerkind.v1.ReadBlocks
+	(*Blocks)(nil),          // 9: rivven.ledgerkind.v1.Blocks
+	(*Block)(nil),           // 10: rivven.ledgerkind.v1.Block
+	(*ReportLost)(nil),      // 11: rivven.ledgerkind.v1.ReportLost
+	(*Sighting)(nil),        // 12: rivven.ledgerkind.v1.Sighting
+	(*Fates)(nil),           // 13: rivven.ledgerkind.v1.Fates
+	(*FindOldest)(nil),      // 14: rivven.ledgerkind.v1.FindOldest
+	(*Began)(nil),           // 15: rivven.ledgerkind.v1.Began
+	(*Decided)(nil),         // 16: rivven.ledgerkind.v1.Decided
+	(*Overdue)(nil),         // 17: rivven.ledgerkind.v1.Overdue
+	(*CloseLost)(nil),       // 18: rivven.ledgerkind.v1.CloseLost
+	(*Redeliver)(nil),       // 19: rivven.ledgerkind.v1.Redeliver
+	(*ExpireIds)(nil),       // 20: rivven.ledgerkind.v1.ExpireIds
+	(*Search)(nil),          // 21: rivven.ledgerkind.v1.Search
+	(*ledger.Producer)(nil), // 22: rivven.ledger.v1.Producer
+	(*ledger.Identity)(nil), // 23: rivven.ledger.v1.Identity
+	(ledger.Fate)(0),        // 24: rivven.ledger.v1.Fate
+	(*ledger.Receiver)(nil), // 25: rivven.ledger.v1.Receiver
 }
 var file_ringactor_topiclog_internal_ledgerkind_state_proto_depIdxs = []int32{
 	2,  // 0: rivven.ledgerkind.v1.State.eras:type_name -> rivven.ledgerkind.v1.Era
-	20, // 1: rivven.ledgerkind.v1.Account.producer:type_name -> rivven.ledger.v1.Producer
-	21, // 2: rivven.ledgerkind.v1.Account.previous:type_name -> rivven.ledger.v1.Identity
+	22, // 1: rivven.ledgerkind.v1.Account.producer:type_name -> rivven.ledger.v1.Producer
+	23, // 2: rivven.ledgerkind.v1.Account.previous:type_name -> rivven.ledger.v1.Identity
 	0,  // 3: rivven.ledgerkind.v1.Account.cause:type_name -> rivven.ledgerkind.v1.Cause
-	22, // 4: rivven.ledgerkind.v1.Verdict.fate:type_name -> rivven.ledger.v1.Fate
-	9,  // 5: rivven.ledgerkind.v1.Blocks.blocks:type_name -> rivven.ledgerkind.v1.Block
-	11, // 6: rivven.ledgerkind.v1.ReportLost.sightings:type_name -> rivven.ledgerkind.v1.Sighting
-	22, // 7: rivven.ledgerkind.v1.Fates.fates:type_name -> rivven.ledger.v1.Fate
-	22, // 8: rivven.ledgerkind.v1.Decided.fate:type_name -> rivven.ledger.v1.Fate
-	9,  // [9:9] is the sub-list for method output_type
-	9,  // [9:9] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	4,  // 4: rivven.ledgerkind.v1.Account.inits:type_name -> rivven.ledgerkind.v1.Tally
+	4,  // 5: rivven.ledgerkind.v1.Account.steps:type_name -> rivven.ledgerkind.v1.Tally
+	4,  // 6: rivven.ledgerkind.v1.Account.writes:type_name -> rivven.ledgerkind.v1.Tally
+	24, // 7: rivven.ledgerkind.v1.Verdict.fate:type_name -> rivven.ledger.v1.Fate
+	10, // 8: rivven.ledgerkind.v1.Blocks.blocks:type_name -> rivven.ledgerkind.v1.Block
+	12, // 9: rivven.ledgerkind.v1.ReportLost.sightings:type_name -> rivven.ledgerkind.v1.Sighting
+	24, // 10: rivven.ledgerkind.v1.Fates.fates:type_name -> rivven.ledger.v1.Fate
+	24, // 11: rivven.ledgerkind.v1.Decided.fate:type_name -> rivven.ledger.v1.Fate
+	25, // 12: rivven.ledgerkind.v1.Redeliver.receiver:type_name -> rivven.ledger.v1.Receiver
+	13, // [13:13] is the sub-list for method output_type
+	13, // [13:13] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_topiclog_internal_ledgerkind_state_proto_init() }
@@ -1264,7 +1423,7 @@ func file_ringactor_topiclog_internal_ledgerkind_state_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDesc), len(file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   19,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

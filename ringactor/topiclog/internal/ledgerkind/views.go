@@ -9,12 +9,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/ledger"
 )
 
-const (
-	// A page ends after pageBytes or pageItems. One further producer or loss still fits into an answer.
-	pageBytes, pageItems = 512 << 10, 1000
-	// statusItems is how many transactions and losses the status looks at.
-	statusItems = 100
-)
+// A page ends after pageBytes or pageItems. One further producer or loss still fits into an answer.
+const pageBytes, pageItems = 512 << 10, 1000
 
 // view returns a copy of the account's producer, with its id.
 func (a account) view() *ledger.Producer {
@@ -78,12 +74,12 @@ func (b book) status() *ledger.Status {
 			s.Oldest = a.view()
 		}
 		seen++
-		if s.Oldest != nil || seen == statusItems {
+		if s.Oldest != nil || seen == ledger.StatusItems {
 			break
 		}
 	}
 	for name := range lossItems.All(b.turn) {
-		if len(s.LostTopics) == statusItems {
+		if len(s.LostTopics) == ledger.StatusItems {
 			break
 		}
 		s.LostTopics = slices.Compact(append(s.LostTopics, name[:len(name)-len(numbered("", 0))]))

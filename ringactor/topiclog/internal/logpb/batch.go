@@ -108,6 +108,9 @@ func (x *Batch) Compress() {
 	buffer := scratch.Get().(*[]byte)
 	defer scratch.Put(buffer)
 	if shrink(buffer, x.Events) {
+		if number, err := x.TransactionNumber(); err == nil {
+			x.Transaction = &number
+		}
 		x.Events, x.Compressed = slices.Clone(*buffer), true
 	}
 }

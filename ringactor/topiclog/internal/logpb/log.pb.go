@@ -141,7 +141,9 @@ type Batch struct {
 	// A gap of so many bytes lies between this batch and the previous one.
 	Skip int64 `protobuf:"varint,9,opt,name=skip,proto3" json:"skip,omitempty"`
 	// The highest time of its records, or 0 if it has to be read from them. It spares followers the decompression, and isn't stored.
-	LatestMs      int64 `protobuf:"varint,10,opt,name=latest_ms,json=latestMs,proto3" json:"latest_ms,omitempty"`
+	LatestMs int64 `protobuf:"varint,10,opt,name=latest_ms,json=latestMs,proto3" json:"latest_ms,omitempty"`
+	// The number of its records' transaction, or 0. It too spares replicas the decompression, and isn't stored.
+	Transaction   *uint64 `protobuf:"varint,11,opt,name=transaction,proto3,oneof" json:"transaction,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -246,6 +248,13 @@ func (x *Batch) GetLatestMs() int64 {
 	return 0
 }
 
+func (x *Batch) GetTransaction() uint64 {
+	if x != nil && x.Transaction != nil {
+		return *x.Transaction
+	}
+	return 0
+}
+
 // Request is what a client asks a partition's leader. If it names no operation, it only asks for the bounds.
 // The answer is an Answer or a Failed. A leader below feature level 8 knows only the first five fields.
 type Request struct {
@@ -281,9 +290,11 @@ type Request struct {
 	// A leader below feature level 11 answers with the bounds alone.
 	SkipOlder *SkipOlder `protobuf:"bytes,19,opt,name=skip_older,json=skipOlder,proto3" json:"skip_older,omitempty"`
 	// With trim: the epoch in which the cleaner has read its base back. A compacted log refuses any other trim.
-	CleanerEpoch  uint64 `protobuf:"varint,20,opt,name=cleaner_epoch,json=cleanerEpoch,proto3" json:"cleaner_epoch,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	CleanerEpoch uint64 `protobuf:"varint,20,opt,name=cleaner_epoch,json=cleanerEpoch,proto3" json:"cleaner_epoch,omitempty"`
+	// The bounds come with Undecided. A leader below feature level 13 answers with the bounds alone.
+	WantsUndecided bool `protobuf:"varint,21,opt,name=wants_undecided,json=wantsUndecided,proto3" json:"wants_undecided,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Request) Reset() {
@@ -454,6 +465,13 @@ func (x *Request) GetCleanerEpoch() uint64 {
 		return x.CleanerEpoch
 	}
 	return 0
+}
+
+func (x *Request) GetWantsUndecided() bool {
+	if x != nil {
+		return x.WantsUndecided
+	}
+	return false
 }
 
 // SkipOlder asks how far the records from an offset on are older than a time, by their producers' clocks. The answer's at may
@@ -921,10 +939,11 @@ type Answer struct {
 	// The reader should take the page from its own node's replica.
 	UseCopy bool `protobuf:"varint,8,opt,name=use_copy,json=useCopy,proto3" json:"use_copy,omitempty"`
 	// The events from the reader's position up to at are damaged in the sender's copy.
-	Gap           *Gap   `protobuf:"bytes,9,opt,name=gap,proto3" json:"gap,omitempty"`
-	Patch         *Patch `protobuf:"bytes,10,opt,name=patch,proto3" json:"patch,omitempty"`
-	Bytes         int64  `protobuf:"varint,11,opt,name=bytes,proto3" json:"bytes,omitempty"` // of the whole log, for an Export
-	Peak          uint64 `protobuf:"varint,12,opt,name=peak,proto3" json:"peak,omitempty"`   // for SkipOlder: an offset that probably lies shortly before the highest time
+	Gap           *Gap       `protobuf:"bytes,9,opt,name=gap,proto3" json:"gap,omitempty"`
+	Patch         *Patch     `protobuf:"bytes,10,opt,name=patch,proto3" json:"patch,omitempty"`
+	Bytes         int64      `protobuf:"varint,11,opt,name=bytes,proto3" json:"bytes,omitempty"` // of the whole log, for an Export
+	Peak          uint64     `protobuf:"varint,12,opt,name=peak,proto3" json:"peak,omitempty"`   // for SkipOlder: an offset that probably lies shortly before the highest time
+	Undecided     *Undecided `protobuf:"bytes,13,opt,name=undecided,proto3" json:"undecided,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1043,6 +1062,128 @@ func (x *Answer) GetPeak() uint64 {
 	return 0
 }
 
+func (x *Answer) GetUndecided() *Undecided {
+	if x != nil {
+		return x.Undecided
+	}
+	return nil
+}
+
+// Undecided says where a log may have records of open or lost transactions.
+type Undecided struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// In the order of the offsets.
+	Firsts []*FirstRecord `protobuf:"bytes,1,rep,name=firsts,proto3" json:"firsts,omitempty"`
+	// The leader knows nothing about the records between these offsets.
+	UnknownFrom   uint64 `protobuf:"varint,2,opt,name=unknown_from,json=unknownFrom,proto3" json:"unknown_from,omitempty"`
+	UnknownTo     uint64 `protobuf:"varint,3,opt,name=unknown_to,json=unknownTo,proto3" json:"unknown_to,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Undecided) Reset() {
+	*x = Undecided{}
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Undecided) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Undecided) ProtoMessage() {}
+
+func (x *Undecided) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Undecided.ProtoReflect.Descriptor instead.
+func (*Undecided) Descriptor() ([]byte, []int) {
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *Undecided) GetFirsts() []*FirstRecord {
+	if x != nil {
+		return x.Firsts
+	}
+	return nil
+}
+
+func (x *Undecided) GetUnknownFrom() uint64 {
+	if x != nil {
+		return x.UnknownFrom
+	}
+	return 0
+}
+
+func (x *Undecided) GetUnknownTo() uint64 {
+	if x != nil {
+		return x.UnknownTo
+	}
+	return 0
+}
+
+type FirstRecord struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Transaction   uint64                 `protobuf:"varint,1,opt,name=transaction,proto3" json:"transaction,omitempty"`
+	Offset        uint64                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FirstRecord) Reset() {
+	*x = FirstRecord{}
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FirstRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FirstRecord) ProtoMessage() {}
+
+func (x *FirstRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FirstRecord.ProtoReflect.Descriptor instead.
+func (*FirstRecord) Descriptor() ([]byte, []int) {
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *FirstRecord) GetTransaction() uint64 {
+	if x != nil {
+		return x.Transaction
+	}
+	return 0
+}
+
+func (x *FirstRecord) GetOffset() uint64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
 // Place is a Mark with its distance in bytes from the beginning of one copy. The distance between two marks is the same in all copies.
 type Place struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1054,7 +1195,7 @@ type Place struct {
 
 func (x *Place) Reset() {
 	*x = Place{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[9]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1066,7 +1207,7 @@ func (x *Place) String() string {
 func (*Place) ProtoMessage() {}
 
 func (x *Place) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[9]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1079,7 +1220,7 @@ func (x *Place) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Place.ProtoReflect.Descriptor instead.
 func (*Place) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{9}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Place) GetMark() *Mark {
@@ -1113,7 +1254,7 @@ type Gap struct {
 
 func (x *Gap) Reset() {
 	*x = Gap{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[10]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1125,7 +1266,7 @@ func (x *Gap) String() string {
 func (*Gap) ProtoMessage() {}
 
 func (x *Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[10]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1138,7 +1279,7 @@ func (x *Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gap.ProtoReflect.Descriptor instead.
 func (*Gap) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{10}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Gap) GetFrom() *Place {
@@ -1190,7 +1331,7 @@ type Mend struct {
 
 func (x *Mend) Reset() {
 	*x = Mend{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[11]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1202,7 +1343,7 @@ func (x *Mend) String() string {
 func (*Mend) ProtoMessage() {}
 
 func (x *Mend) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[11]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1215,7 +1356,7 @@ func (x *Mend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mend.ProtoReflect.Descriptor instead.
 func (*Mend) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{11}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Mend) GetGap() *Gap {
@@ -1256,7 +1397,7 @@ type Patch struct {
 
 func (x *Patch) Reset() {
 	*x = Patch{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[12]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1268,7 +1409,7 @@ func (x *Patch) String() string {
 func (*Patch) ProtoMessage() {}
 
 func (x *Patch) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[12]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1281,7 +1422,7 @@ func (x *Patch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Patch.ProtoReflect.Descriptor instead.
 func (*Patch) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{12}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Patch) GetBatches() []*Batch {
@@ -1334,7 +1475,7 @@ type Stamps struct {
 
 func (x *Stamps) Reset() {
 	*x = Stamps{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[13]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1346,7 +1487,7 @@ func (x *Stamps) String() string {
 func (*Stamps) ProtoMessage() {}
 
 func (x *Stamps) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[13]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1359,7 +1500,7 @@ func (x *Stamps) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stamps.ProtoReflect.Descriptor instead.
 func (*Stamps) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{13}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Stamps) GetBatches() []*Batch {
@@ -1394,7 +1535,7 @@ type Memo struct {
 
 func (x *Memo) Reset() {
 	*x = Memo{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[14]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1406,7 +1547,7 @@ func (x *Memo) String() string {
 func (*Memo) ProtoMessage() {}
 
 func (x *Memo) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[14]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1419,7 +1560,7 @@ func (x *Memo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Memo.ProtoReflect.Descriptor instead.
 func (*Memo) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{14}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Memo) GetStamps() *Stamps {
@@ -1470,7 +1611,7 @@ type Frame struct {
 
 func (x *Frame) Reset() {
 	*x = Frame{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[15]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1482,7 +1623,7 @@ func (x *Frame) String() string {
 func (*Frame) ProtoMessage() {}
 
 func (x *Frame) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[15]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1495,7 +1636,7 @@ func (x *Frame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Frame.ProtoReflect.Descriptor instead.
 func (*Frame) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{15}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Frame) GetNode() uint64 {
@@ -1629,7 +1770,7 @@ type Part struct {
 
 func (x *Part) Reset() {
 	*x = Part{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[16]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1641,7 +1782,7 @@ func (x *Part) String() string {
 func (*Part) ProtoMessage() {}
 
 func (x *Part) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[16]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1654,7 +1795,7 @@ func (x *Part) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Part.ProtoReflect.Descriptor instead.
 func (*Part) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{16}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Part) GetSlot() uint32 {
@@ -1689,7 +1830,7 @@ type Reply struct {
 
 func (x *Reply) Reset() {
 	*x = Reply{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[17]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1701,7 +1842,7 @@ func (x *Reply) String() string {
 func (*Reply) ProtoMessage() {}
 
 func (x *Reply) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[17]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1714,7 +1855,7 @@ func (x *Reply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reply.ProtoReflect.Descriptor instead.
 func (*Reply) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{17}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Reply) GetTickets() []uint64 {
@@ -1745,7 +1886,7 @@ type Receipt struct {
 
 func (x *Receipt) Reset() {
 	*x = Receipt{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[18]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1757,7 +1898,7 @@ func (x *Receipt) String() string {
 func (*Receipt) ProtoMessage() {}
 
 func (x *Receipt) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[18]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1770,7 +1911,7 @@ func (x *Receipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
 func (*Receipt) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{18}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Receipt) GetSession() uint64 {
@@ -1816,7 +1957,7 @@ type Note struct {
 
 func (x *Note) Reset() {
 	*x = Note{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[19]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1828,7 +1969,7 @@ func (x *Note) String() string {
 func (*Note) ProtoMessage() {}
 
 func (x *Note) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[19]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1841,7 +1982,7 @@ func (x *Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Note.ProtoReflect.Descriptor instead.
 func (*Note) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{19}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Note) GetTopicId() string {
@@ -1909,7 +2050,7 @@ type Order struct {
 
 func (x *Order) Reset() {
 	*x = Order{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[20]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1921,7 +2062,7 @@ func (x *Order) String() string {
 func (*Order) ProtoMessage() {}
 
 func (x *Order) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[20]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1934,7 +2075,7 @@ func (x *Order) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Order.ProtoReflect.Descriptor instead.
 func (*Order) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{20}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Order) GetRound() uint64 {
@@ -2045,7 +2186,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[21]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2057,7 +2198,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[21]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2070,7 +2211,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{21}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Report) GetId() uint64 {
@@ -2150,7 +2291,7 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"+ringactor/topiclog/internal/logpb/log.proto\x12\x12rivven.topiclog.v1\"4\n" +
 	"\x04Mark\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x16\n" +
-	"\x06offset\x18\x02 \x01(\x04R\x06offset\"\xfc\x01\n" +
+	"\x06offset\x18\x02 \x01(\x04R\x06offset\"\xb3\x02\n" +
 	"\x05Batch\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x12\n" +
@@ -2164,7 +2305,9 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"compressed\x12\x12\n" +
 	"\x04skip\x18\t \x01(\x03R\x04skip\x12\x1b\n" +
 	"\tlatest_ms\x18\n" +
-	" \x01(\x03R\blatestMs\"\xe0\x05\n" +
+	" \x01(\x03R\blatestMs\x12%\n" +
+	"\vtransaction\x18\v \x01(\x04H\x00R\vtransaction\x88\x01\x01B\x0e\n" +
+	"\f_transaction\"\x89\x06\n" +
 	"\aRequest\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\tR\atopicId\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x122\n" +
@@ -2191,7 +2334,8 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\x06export\x18\x12 \x01(\v2\x1a.rivven.topiclog.v1.ExportR\x06export\x12<\n" +
 	"\n" +
 	"skip_older\x18\x13 \x01(\v2\x1d.rivven.topiclog.v1.SkipOlderR\tskipOlder\x12#\n" +
-	"\rcleaner_epoch\x18\x14 \x01(\x04R\fcleanerEpochB\n" +
+	"\rcleaner_epoch\x18\x14 \x01(\x04R\fcleanerEpoch\x12'\n" +
+	"\x0fwants_undecided\x18\x15 \x01(\bR\x0ewantsUndecidedB\n" +
 	"\n" +
 	"\b_seek_ms\"/\n" +
 	"\tSkipOlder\x12\x12\n" +
@@ -2235,7 +2379,7 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\vkeeps_kafka\x18\b \x01(\bR\n" +
 	"keepsKafkaB\n" +
 	"\n" +
-	"\b_wait_ms\"\xca\x03\n" +
+	"\b_wait_ms\"\x87\x04\n" +
 	"\x06Answer\x12.\n" +
 	"\x05start\x18\x01 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x05start\x12*\n" +
 	"\x03end\x18\x02 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x03end\x12(\n" +
@@ -2249,7 +2393,16 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\x05patch\x18\n" +
 	" \x01(\v2\x19.rivven.topiclog.v1.PatchR\x05patch\x12\x14\n" +
 	"\x05bytes\x18\v \x01(\x03R\x05bytes\x12\x12\n" +
-	"\x04peak\x18\f \x01(\x04R\x04peak\"G\n" +
+	"\x04peak\x18\f \x01(\x04R\x04peak\x12;\n" +
+	"\tundecided\x18\r \x01(\v2\x1d.rivven.topiclog.v1.UndecidedR\tundecided\"\x86\x01\n" +
+	"\tUndecided\x127\n" +
+	"\x06firsts\x18\x01 \x03(\v2\x1f.rivven.topiclog.v1.FirstRecordR\x06firsts\x12!\n" +
+	"\funknown_from\x18\x02 \x01(\x04R\vunknownFrom\x12\x1d\n" +
+	"\n" +
+	"unknown_to\x18\x03 \x01(\x04R\tunknownTo\"G\n" +
+	"\vFirstRecord\x12 \n" +
+	"\vtransaction\x18\x01 \x01(\x04R\vtransaction\x12\x16\n" +
+	"\x06offset\x18\x02 \x01(\x04R\x06offset\"G\n" +
 	"\x05Place\x12,\n" +
 	"\x04mark\x18\x01 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x04mark\x12\x10\n" +
 	"\x03pos\x18\x02 \x01(\x03R\x03pos\"\xbc\x01\n" +
@@ -2364,38 +2517,40 @@ func file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP() []byte {
 }
 
 var file_ringactor_topiclog_internal_logpb_log_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_ringactor_topiclog_internal_logpb_log_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_ringactor_topiclog_internal_logpb_log_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_ringactor_topiclog_internal_logpb_log_proto_goTypes = []any{
-	(Room)(0),         // 0: rivven.topiclog.v1.Room
-	(*Mark)(nil),      // 1: rivven.topiclog.v1.Mark
-	(*Batch)(nil),     // 2: rivven.topiclog.v1.Batch
-	(*Request)(nil),   // 3: rivven.topiclog.v1.Request
-	(*SkipOlder)(nil), // 4: rivven.topiclog.v1.SkipOlder
-	(*Export)(nil),    // 5: rivven.topiclog.v1.Export
-	(*Append)(nil),    // 6: rivven.topiclog.v1.Append
-	(*Outcome)(nil),   // 7: rivven.topiclog.v1.Outcome
-	(*Read)(nil),      // 8: rivven.topiclog.v1.Read
-	(*Answer)(nil),    // 9: rivven.topiclog.v1.Answer
-	(*Place)(nil),     // 10: rivven.topiclog.v1.Place
-	(*Gap)(nil),       // 11: rivven.topiclog.v1.Gap
-	(*Mend)(nil),      // 12: rivven.topiclog.v1.Mend
-	(*Patch)(nil),     // 13: rivven.topiclog.v1.Patch
-	(*Stamps)(nil),    // 14: rivven.topiclog.v1.Stamps
-	(*Memo)(nil),      // 15: rivven.topiclog.v1.Memo
-	(*Frame)(nil),     // 16: rivven.topiclog.v1.Frame
-	(*Part)(nil),      // 17: rivven.topiclog.v1.Part
-	(*Reply)(nil),     // 18: rivven.topiclog.v1.Reply
-	(*Receipt)(nil),   // 19: rivven.topiclog.v1.Receipt
-	(*Note)(nil),      // 20: rivven.topiclog.v1.Note
-	(*Order)(nil),     // 21: rivven.topiclog.v1.Order
-	(*Report)(nil),    // 22: rivven.topiclog.v1.Report
+	(Room)(0),           // 0: rivven.topiclog.v1.Room
+	(*Mark)(nil),        // 1: rivven.topiclog.v1.Mark
+	(*Batch)(nil),       // 2: rivven.topiclog.v1.Batch
+	(*Request)(nil),     // 3: rivven.topiclog.v1.Request
+	(*SkipOlder)(nil),   // 4: rivven.topiclog.v1.SkipOlder
+	(*Export)(nil),      // 5: rivven.topiclog.v1.Export
+	(*Append)(nil),      // 6: rivven.topiclog.v1.Append
+	(*Outcome)(nil),     // 7: rivven.topiclog.v1.Outcome
+	(*Read)(nil),        // 8: rivven.topiclog.v1.Read
+	(*Answer)(nil),      // 9: rivven.topiclog.v1.Answer
+	(*Undecided)(nil),   // 10: rivven.topiclog.v1.Undecided
+	(*FirstRecord)(nil), // 11: rivven.topiclog.v1.FirstRecord
+	(*Place)(nil),       // 12: rivven.topiclog.v1.Place
+	(*Gap)(nil),         // 13: rivven.topiclog.v1.Gap
+	(*Mend)(nil),        // 14: rivven.topiclog.v1.Mend
+	(*Patch)(nil),       // 15: rivven.topiclog.v1.Patch
+	(*Stamps)(nil),      // 16: rivven.topiclog.v1.Stamps
+	(*Memo)(nil),        // 17: rivven.topiclog.v1.Memo
+	(*Frame)(nil),       // 18: rivven.topiclog.v1.Frame
+	(*Part)(nil),        // 19: rivven.topiclog.v1.Part
+	(*Reply)(nil),       // 20: rivven.topiclog.v1.Reply
+	(*Receipt)(nil),     // 21: rivven.topiclog.v1.Receipt
+	(*Note)(nil),        // 22: rivven.topiclog.v1.Note
+	(*Order)(nil),       // 23: rivven.topiclog.v1.Order
+	(*Report)(nil),      // 24: rivven.topiclog.v1.Report
 }
 var file_ringactor_topiclog_internal_logpb_log_proto_depIdxs = []int32{
 	6,  // 0: rivven.topiclog.v1.Request.append:type_name -> rivven.topiclog.v1.Append
 	8,  // 1: rivven.topiclog.v1.Request.read:type_name -> rivven.topiclog.v1.Read
 	1,  // 2: rivven.topiclog.v1.Request.trim:type_name -> rivven.topiclog.v1.Mark
 	6,  // 3: rivven.topiclog.v1.Request.appends:type_name -> rivven.topiclog.v1.Append
-	12, // 4: rivven.topiclog.v1.Request.mend:type_name -> rivven.topiclog.v1.Mend
+	14, // 4: rivven.topiclog.v1.Request.mend:type_name -> rivven.topiclog.v1.Mend
 	5,  // 5: rivven.topiclog.v1.Request.export:type_name -> rivven.topiclog.v1.Export
 	4,  // 6: rivven.topiclog.v1.Request.skip_older:type_name -> rivven.topiclog.v1.SkipOlder
 	1,  // 7: rivven.topiclog.v1.Export.after:type_name -> rivven.topiclog.v1.Mark
@@ -2409,44 +2564,46 @@ var file_ringactor_topiclog_internal_logpb_log_proto_depIdxs = []int32{
 	1,  // 15: rivven.topiclog.v1.Answer.at:type_name -> rivven.topiclog.v1.Mark
 	2,  // 16: rivven.topiclog.v1.Answer.batches:type_name -> rivven.topiclog.v1.Batch
 	7,  // 17: rivven.topiclog.v1.Answer.outcomes:type_name -> rivven.topiclog.v1.Outcome
-	11, // 18: rivven.topiclog.v1.Answer.gap:type_name -> rivven.topiclog.v1.Gap
-	13, // 19: rivven.topiclog.v1.Answer.patch:type_name -> rivven.topiclog.v1.Patch
-	1,  // 20: rivven.topiclog.v1.Place.mark:type_name -> rivven.topiclog.v1.Mark
-	10, // 21: rivven.topiclog.v1.Gap.from:type_name -> rivven.topiclog.v1.Place
-	10, // 22: rivven.topiclog.v1.Gap.to:type_name -> rivven.topiclog.v1.Place
-	10, // 23: rivven.topiclog.v1.Gap.next:type_name -> rivven.topiclog.v1.Place
-	11, // 24: rivven.topiclog.v1.Mend.gap:type_name -> rivven.topiclog.v1.Gap
-	10, // 25: rivven.topiclog.v1.Mend.anchors:type_name -> rivven.topiclog.v1.Place
-	1,  // 26: rivven.topiclog.v1.Mend.writers_at:type_name -> rivven.topiclog.v1.Mark
-	2,  // 27: rivven.topiclog.v1.Patch.batches:type_name -> rivven.topiclog.v1.Batch
-	2,  // 28: rivven.topiclog.v1.Stamps.batches:type_name -> rivven.topiclog.v1.Batch
-	1,  // 29: rivven.topiclog.v1.Stamps.since:type_name -> rivven.topiclog.v1.Mark
-	14, // 30: rivven.topiclog.v1.Memo.stamps:type_name -> rivven.topiclog.v1.Stamps
-	11, // 31: rivven.topiclog.v1.Memo.gaps:type_name -> rivven.topiclog.v1.Gap
-	20, // 32: rivven.topiclog.v1.Frame.notes:type_name -> rivven.topiclog.v1.Note
-	19, // 33: rivven.topiclog.v1.Frame.live_receipt:type_name -> rivven.topiclog.v1.Receipt
-	19, // 34: rivven.topiclog.v1.Frame.bulk_receipt:type_name -> rivven.topiclog.v1.Receipt
-	19, // 35: rivven.topiclog.v1.Frame.pages_receipt:type_name -> rivven.topiclog.v1.Receipt
-	18, // 36: rivven.topiclog.v1.Frame.replies:type_name -> rivven.topiclog.v1.Reply
-	17, // 37: rivven.topiclog.v1.Frame.part:type_name -> rivven.topiclog.v1.Part
-	3,  // 38: rivven.topiclog.v1.Frame.request:type_name -> rivven.topiclog.v1.Request
-	9,  // 39: rivven.topiclog.v1.Reply.answer:type_name -> rivven.topiclog.v1.Answer
-	21, // 40: rivven.topiclog.v1.Note.order:type_name -> rivven.topiclog.v1.Order
-	22, // 41: rivven.topiclog.v1.Note.report:type_name -> rivven.topiclog.v1.Report
-	1,  // 42: rivven.topiclog.v1.Order.after:type_name -> rivven.topiclog.v1.Mark
-	2,  // 43: rivven.topiclog.v1.Order.batches:type_name -> rivven.topiclog.v1.Batch
-	1,  // 44: rivven.topiclog.v1.Order.truncate_to:type_name -> rivven.topiclog.v1.Mark
-	1,  // 45: rivven.topiclog.v1.Order.reset_to:type_name -> rivven.topiclog.v1.Mark
-	1,  // 46: rivven.topiclog.v1.Order.start:type_name -> rivven.topiclog.v1.Mark
-	14, // 47: rivven.topiclog.v1.Order.stamps:type_name -> rivven.topiclog.v1.Stamps
-	1,  // 48: rivven.topiclog.v1.Report.start:type_name -> rivven.topiclog.v1.Mark
-	1,  // 49: rivven.topiclog.v1.Report.end:type_name -> rivven.topiclog.v1.Mark
-	0,  // 50: rivven.topiclog.v1.Report.room:type_name -> rivven.topiclog.v1.Room
-	51, // [51:51] is the sub-list for method output_type
-	51, // [51:51] is the sub-list for method input_type
-	51, // [51:51] is the sub-list for extension type_name
-	51, // [51:51] is the sub-list for extension extendee
-	0,  // [0:51] is the sub-list for field type_name
+	13, // 18: rivven.topiclog.v1.Answer.gap:type_name -> rivven.topiclog.v1.Gap
+	15, // 19: rivven.topiclog.v1.Answer.patch:type_name -> rivven.topiclog.v1.Patch
+	10, // 20: rivven.topiclog.v1.Answer.undecided:type_name -> rivven.topiclog.v1.Undecided
+	11, // 21: rivven.topiclog.v1.Undecided.firsts:type_name -> rivven.topiclog.v1.FirstRecord
+	1,  // 22: rivven.topiclog.v1.Place.mark:type_name -> rivven.topiclog.v1.Mark
+	12, // 23: rivven.topiclog.v1.Gap.from:type_name -> rivven.topiclog.v1.Place
+	12, // 24: rivven.topiclog.v1.Gap.to:type_name -> rivven.topiclog.v1.Place
+	12, // 25: rivven.topiclog.v1.Gap.next:type_name -> rivven.topiclog.v1.Place
+	13, // 26: rivven.topiclog.v1.Mend.gap:type_name -> rivven.topiclog.v1.Gap
+	12, // 27: rivven.topiclog.v1.Mend.anchors:type_name -> rivven.topiclog.v1.Place
+	1,  // 28: rivven.topiclog.v1.Mend.writers_at:type_name -> rivven.topiclog.v1.Mark
+	2,  // 29: rivven.topiclog.v1.Patch.batches:type_name -> rivven.topiclog.v1.Batch
+	2,  // 30: rivven.topiclog.v1.Stamps.batches:type_name -> rivven.topiclog.v1.Batch
+	1,  // 31: rivven.topiclog.v1.Stamps.since:type_name -> rivven.topiclog.v1.Mark
+	16, // 32: rivven.topiclog.v1.Memo.stamps:type_name -> rivven.topiclog.v1.Stamps
+	13, // 33: rivven.topiclog.v1.Memo.gaps:type_name -> rivven.topiclog.v1.Gap
+	22, // 34: rivven.topiclog.v1.Frame.notes:type_name -> rivven.topiclog.v1.Note
+	21, // 35: rivven.topiclog.v1.Frame.live_receipt:type_name -> rivven.topiclog.v1.Receipt
+	21, // 36: rivven.topiclog.v1.Frame.bulk_receipt:type_name -> rivven.topiclog.v1.Receipt
+	21, // 37: rivven.topiclog.v1.Frame.pages_receipt:type_name -> rivven.topiclog.v1.Receipt
+	20, // 38: rivven.topiclog.v1.Frame.replies:type_name -> rivven.topiclog.v1.Reply
+	19, // 39: rivven.topiclog.v1.Frame.part:type_name -> rivven.topiclog.v1.Part
+	3,  // 40: rivven.topiclog.v1.Frame.request:type_name -> rivven.topiclog.v1.Request
+	9,  // 41: rivven.topiclog.v1.Reply.answer:type_name -> rivven.topiclog.v1.Answer
+	23, // 42: rivven.topiclog.v1.Note.order:type_name -> rivven.topiclog.v1.Order
+	24, // 43: rivven.topiclog.v1.Note.report:type_name -> rivven.topiclog.v1.Report
+	1,  // 44: rivven.topiclog.v1.Order.after:type_name -> rivven.topiclog.v1.Mark
+	2,  // 45: rivven.topiclog.v1.Order.batches:type_name -> rivven.topiclog.v1.Batch
+	1,  // 46: rivven.topiclog.v1.Order.truncate_to:type_name -> rivven.topiclog.v1.Mark
+	1,  // 47: rivven.topiclog.v1.Order.reset_to:type_name -> rivven.topiclog.v1.Mark
+	1,  // 48: rivven.topiclog.v1.Order.start:type_name -> rivven.topiclog.v1.Mark
+	16, // 49: rivven.topiclog.v1.Order.stamps:type_name -> rivven.topiclog.v1.Stamps
+	1,  // 50: rivven.topiclog.v1.Report.start:type_name -> rivven.topiclog.v1.Mark
+	1,  // 51: rivven.topiclog.v1.Report.end:type_name -> rivven.topiclog.v1.Mark
+	0,  // 52: rivven.topiclog.v1.Report.room:type_name -> rivven.topiclog.v1.Room
+	53, // [53:53] is the sub-list for method output_type
+	53, // [53:53] is the sub-list for method input_type
+	53, // [53:53] is the sub-list for extension type_name
+	53, // [53:53] is the sub-list for extension extendee
+	0,  // [0:53] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_topiclog_internal_logpb_log_proto_init() }
@@ -2454,18 +2611,19 @@ func file_ringactor_topiclog_internal_logpb_log_proto_init() {
 	if File_ringactor_topiclog_internal_logpb_log_proto != nil {
 		return
 	}
+	file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[1].OneofWrappers = []any{}
 	file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[2].OneofWrappers = []any{}
 	file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[5].OneofWrappers = []any{}
 	file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[6].OneofWrappers = []any{}
 	file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[7].OneofWrappers = []any{}
-	file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[21].OneofWrappers = []any{}
+	file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[23].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_topiclog_internal_logpb_log_proto_rawDesc), len(file_ringactor_topiclog_internal_logpb_log_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   22,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -141,6 +141,10 @@ func (l *leader) onRequest(ctx actor.Context, m *logpb.Request) {
 		ctx.Respond(doubt)
 	case m.Export != nil:
 		l.exports.admit(ctx, m)
+	case m.WantsUndecided:
+		answer := l.answer()
+		answer.Undecided = l.transactions.before(ctx, l.highWatermark)
+		l.confirmations.answer(ctx, ctx.Sender(), answer)
 	case m.Hint:
 		ctx.Respond(l.answer())
 	default:

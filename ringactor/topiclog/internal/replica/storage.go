@@ -52,6 +52,7 @@ func (r *replica) appendAndSync(ctx context.Context, log packedLog, batches []*l
 		r.node.disks.BeginSync(roomFor(batches...), began)
 		defer func() { r.node.disks.EndSync(began, r.env.Boot()) }()
 	}
+	r.transactions.onAppend(batches)
 	err := log.AppendPacked(ctx, batches)
 	if err != nil && !errors.Is(err, segments.ErrFull) {
 		return err

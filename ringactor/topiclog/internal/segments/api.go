@@ -70,6 +70,11 @@ type Log interface {
 	// GiveUpWriters records that no other copy has a better table.
 	GiveUpWriters()
 
+	// SaveUndecided stores an encoded table of package undecided, which describes the log up to its present end.
+	SaveUndecided(ctx context.Context, table []byte) error
+	// LoadUndecided returns that table with the offset up to which it goes, or nil if there is none that fits the log.
+	LoadUndecided(ctx context.Context) (table []byte, end uint64)
+
 	// Scrub verifies about so many bytes from a place on, and returns the next place. A pass begins and ends with 0.
 	// It covers what the log had at its beginning, and reads that from the disk and not from the cache, if the system allows.
 	Scrub(ctx context.Context, from int64, bytes int) (next int64, err error)

@@ -21,6 +21,7 @@ const (
 	writersMagic   = "RVTWRT01"
 	landmarksMagic = "RVTMRK01"
 	timesMagic     = "RVTTIM01"
+	undecidedMagic = "RVTTXN01"
 	brokerMagic    = "events1\n" // of the example broker, whose files are refused
 
 	// A log with records has recordsDigit in place of the 0 in these magics, as in RVTLOG12, and is otherwise the same.

@@ -318,6 +318,9 @@ func (l *log) clear(ctx context.Context, found headCondition, seen bool) error {
 		if err := l.files.Remove(ctx, l.timesName()); err != nil {
 			return err
 		}
+		if err := l.files.removeIfPresent(ctx, l.undecidedName()); err != nil {
+			return err
+		}
 	}
 	return l.files.Remove(ctx, l.stateName())
 }

@@ -13,16 +13,17 @@ import (
 )
 
 // Names are a part of the stored format. A log has the files FOLDER/TOPICID-PARTITION.head, .state, .NUMBER.seg,
-// .0.writers, .1.writers and .times. A bad block may add .new and .NUMBER.aside, which alone make no log.
+// .0.writers, .1.writers, .times and .undecided. A bad block may add .new and .NUMBER.aside, which alone make no log.
 const (
-	headSuffix    = "head"
-	stateSuffix   = "state"
-	segmentSuffix = ".seg"
-	writersSuffix = ".writers"
-	timesSuffix   = "times"
-	draftSuffix   = "new"
-	asideSuffix   = ".aside"
-	brokerSuffix  = "log"
+	headSuffix      = "head"
+	stateSuffix     = "state"
+	segmentSuffix   = ".seg"
+	writersSuffix   = ".writers"
+	timesSuffix     = "times"
+	undecidedSuffix = "undecided"
+	draftSuffix     = "new"
+	asideSuffix     = ".aside"
+	brokerSuffix    = "log"
 
 	// restoringSuffix names an empty file that exists until a restore has written all of its logs.
 	restoringSuffix = "restoring"
@@ -30,7 +31,7 @@ const (
 
 var (
 	topicID    = regexp.MustCompile(`^[0-9a-z]{1,64}$`)
-	fileName   = regexp.MustCompile(`^([0-9a-z]{1,64})-(\d+)\.(head|state|times|log|\d+\.seg|[01]\.writers)$`)
+	fileName   = regexp.MustCompile(`^([0-9a-z]{1,64})-(\d+)\.(head|state|times|undecided|log|\d+\.seg|[01]\.writers)$`)
 	unportable = regexp.MustCompile(`[A-Z]|^\.|\.$|^(con|prn|aux|nul|com\d|lpt\d)(\.|$)`)
 )
 

@@ -44,6 +44,8 @@ type Draft struct {
 	changes []*Change // one for each collection
 	written int
 	read    int
+	// justGot names the collection and the item of the last Get, until something is written.
+	justGot [2]string
 
 	err   error
 	ended bool
@@ -157,14 +159,20 @@ func (d *Draft) Len(collection string) int { return int(d.summary(collection).Ge
 
 // Get returns the value of an item, which must not be changed, and false if there is none.
 func (d *Draft) Get(spec Spec, name string) (value []byte, ok bool) {
-	return d.get(d.open(spec), spec.Name, name)
+	d.justGot = [2]string{}
+	value, ok = d.get(d.open(spec), spec.Name, name)
+	d.justGot = [2]string{spec.Name, name}
+	return value, ok
 }
 
 // get reads an item, and counts it towards the turn's read limit. Writes use it too, because every replica reads the
-// value that they replace.
+// value that they replace. An item that is got and then replaced counts once.
 func (d *Draft) get(c *Collection, collection, name string) (value []byte, ok bool) {
 	d.guard(func() { value, ok = Get(d.tx, c, name) })
-	d.countRead(collection, name, value)
+	if d.justGot != [2]string{collection, name} {
+		d.countRead(collection, name, value)
+	}
+	d.justGot = [2]string{}
 	return value, ok
 }
 

@@ -1,0 +1,50 @@
+package ledgerkind
+
+import (
+	"math/rand/v2"
+	"testing"
+
+	"github.com/hupe1980/rivven-cluster/internal/ledger"
+	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
+)
+
+func TestEveryFateSurvivesPacking(t *testing.T) {
+	d := newDesk(t)
+	d.low[lowered.NumbersPerBlock] = 2
+	d.hasSecondLevel = false
+	r := rand.New(rand.NewPCG(1, 2))
+	slow, who := d.init("slow"), d.init("p")
+	fates := map[uint64]ledger.Fate{d.begin("slow", slow): ledger.Aborted}
+	for i := range 10 * packBlocks {
+		d.hasSecondLevel = i > 5*packBlocks
+		if i == 8*packBlocks { // its block is packed by now
+			d.end("slow", slow, false)
+			fates[d.begin("p", who)] = ledger.Lost
+			d.origin++
+			who = d.init("p")
+		}
+		fate := []ledger.Fate{ledger.Committed, ledger.Aborted}[r.IntN(2)]
+		fates[d.begin("p", who)] = fate
+		who = d.end("p", who, fate == ledger.Committed)
+	}
+	for number, fate := range fates {
+		d.hasFate(number, fate)
+	}
+}
+
+// The figures are for a year at a hundred transactions a second.
+func TestAbortsTakeLittleRoom(t *testing.T) {
+	const packsInAYear, bytesOfAnItem = 100 * 86400 * 365 / (packBlocks * BlockSize), 100
+	r := rand.New(rand.NewPCG(1, 2))
+	for oneIn, mostMB := range map[int]int{1: 10, 100: 60, 1000: 16} {
+		var p pack
+		for number := range uint64(packBlocks * BlockSize) {
+			if r.IntN(oneIn) == 0 {
+				Bitmap(p.of(number / BlockSize).Aborted).With(number)
+			}
+		}
+		if mb := (len(p.compress()) + bytesOfAnItem) * packsInAYear / 1e6; mb > mostMB {
+			t.Errorf("if one in %d is aborted, they take %d MB, want at most %d", oneIn, mb, mostMB)
+		}
+	}
+}

@@ -1,0 +1,232 @@
+package topiclog
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/internal/ledger"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/dispatch"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/ledgerclient"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/undecided"
+)
+
+// The stable end of a log lies before its first record whose transaction is open or lost. The leader says where the
+// transactions begin that may still be so (package undecided). It usually names none, and then its answer is all that we need.
+
+// pendingTimeout is short, because reading an unknown stretch gives the answer without the ledger if the topic has no transactions.
+const pendingTimeout = time.Second
+
+// settlersLedger implements [undecided.Ledger].
+type settlersLedger struct{ *ledgerclient.Client }
+
+func connectLedger(system *actor.ActorSystem) undecided.Ledger {
+	return settlersLedger{ledgerclient.Of(system)}
+}
+
+func (l settlersLedger) Resolve(ctx context.Context, log topic.Key, runs []ledger.Run) error {
+	return l.Client.Resolve(ctx, dispatch.Name{Topic: log.Topic, Partition: log.Partition}, runs)
+}
+
+// logBounds is a log as its leader has described it.
+type logBounds struct {
+	name       dispatch.Name
+	start, end Cursor
+	// firsts has a run for the first record of each transaction that may be undecided, without its fate.
+	firsts []ledger.Run
+	// The leader knows nothing about the offsets from unknownFrom up to unknownTo.
+	unknownFrom, unknownTo uint64
+}
+
+func (b *logBounds) cursorAt(offset uint64) Cursor {
+	return Cursor{TopicID: b.end.TopicID, Offset: offset}
+}
+
+func (c *Client) describeUndecided(ctx context.Context, n dispatch.Name) (*logBounds, error) {
+	call := c.callFor(ctx, n.Topic, n.Partition)
+	answer, err := call.repeat(ctx, func() (*logpb.Answer, error) { return call.ask(ctx, &logpb.Request{WantsUndecided: true}) })
+	if err != nil {
+		return nil, err
+	}
+	b := &logBounds{name: n, start: call.cursorAt(answer.Start), end: call.cursorAt(answer.End)}
+	if call.route.IsCompacted() { // its readers see other bounds than its replicas
+		start, end, err := c.Bounds(ctx, n.Topic, n.Partition)
+		if err != nil {
+			return nil, err
+		}
+		b.start = start
+		if end.Offset < b.end.Offset {
+			b.end = end
+		}
+	}
+	u := answer.Undecided
+	if u == nil && call.route.HasRecords() { // its leader runs the previous release
+		u = &logpb.Undecided{UnknownTo: b.end.Offset}
+	}
+	b.unknownFrom = max(u.GetUnknownFrom(), b.start.Offset)
+	b.unknownTo = min(u.GetUnknownTo(), b.end.Offset)
+	for _, f := range u.GetFirsts() {
+		b.firsts = append(b.firsts, ledger.Run{From: f.Offset, To: f.Offset + 1, Number: f.Transaction})
+	}
+	return b, nil
+}
+
+// stableEnds serves one request. Its partitions share what the ledger has said since the request began, so a transaction
+// that is open in a thousand of them costs one question.
+type stableEnds struct {
+	*Client
+	// mu guards the fields below. It is never held while something blocks.
+	mu   sync.Mutex
+	open map[uint64]bool
+	// pending is nil until the ledger has answered, and stays so if it has failed to.
+	pending  *ledger.Pending
+	hasAsked bool
+}
+
+// StableEnds implements [kafkabatch.Logs].
+func (k kafkaLogs) StableEnds() func(ctx context.Context, topic string, partition uint32) (Cursor, error) {
+	return (&stableEnds{Client: k.client, open: map[uint64]bool{}}).find
+}
+
+func (s *stableEnds) find(ctx context.Context, topic string, partition uint32) (Cursor, error) {
+	b, err := s.describeUndecided(ctx, dispatch.Name{Topic: topic, Partition: partition})
+	if err != nil {
+		return Cursor{}, err
+	}
+	stable, err := s.firstListed(ctx, b)
+	if to := min(b.unknownTo, stable); err == nil && b.unknownFrom < to {
+		var found uint64
+		found, err = s.firstUnlisted(ctx, b, to)
+		if found < to {
+			stable = found
+		}
+	}
+	if err != nil || stable >= b.end.Offset {
+		return b.end, err
+	}
+	return b.cursorAt(max(stable, b.start.Offset)), nil
+}
+
+// firstListed returns the offset of the first undecided transaction that the leader has named, or else the log's end.
+func (s *stableEnds) firstListed(ctx context.Context, b *logBounds) (uint64, error) {
+	runs, stable := b.firsts, b.end.Offset
+	s.mu.Lock()
+	if i := slices.IndexFunc(runs, func(r ledger.Run) bool { return s.open[r.Number] }); i >= 0 {
+		runs, stable = runs[:i], runs[i].From
+	}
+	s.mu.Unlock()
+	if err := s.ledger.Resolve(ctx, b.name, runs); err != nil {
+		return 0, b.name.Explain(err)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, r := range runs {
+		if r.Fate == ledger.Open {
+			s.open[r.Number] = true
+		}
+		if r.IsUndecided() {
+			stable = min(stable, r.From)
+		}
+	}
+	return stable, nil
+}
+
+// firstUnlisted returns the offset of the first undecided record in the unknown stretch, or else to. It reads the log only while
+// the ledger can't rule that out.
+func (s *stableEnds) firstUnlisted(ctx context.Context, b *logBounds, to uint64) (uint64, error) {
+	checked := s.checked.get(b, s.ledger.History())
+	if checked.to >= to {
+		return to, nil
+	}
+	pending := s.askPending(ctx)
+	knowsAll := pending != nil && !pending.MayHaveLost(b.name.Topic)
+	if knowsAll && len(pending.Open[b.name.Topic]) == 0 {
+		return to, nil
+	}
+	first := to
+	err := s.scanRuns(ctx, b.name, b.cursorAt(checked.to), b.cursorAt(to), func(runs []ledger.Run, next Cursor) bool {
+		if i := slices.IndexFunc(runs, ledger.Run.IsUndecided); i >= 0 {
+			first = runs[i].From
+			return false
+		}
+		checked.to = next.Offset
+		s.checked.put(b.name, checked)
+		return !knowsAll || !s.ledger.AreDecided(ctx, pending.Open[b.name.Topic])
+	})
+	return first, err
+}
+
+// askPending returns nil if the ledger doesn't answer. A transaction that begins after the answer is younger than the request,
+// so the request needn't see it.
+func (s *stableEnds) askPending(ctx context.Context) *ledger.Pending {
+	s.mu.Lock()
+	pending, hasAsked := s.pending, s.hasAsked
+	s.mu.Unlock()
+	if hasAsked {
+		return pending
+	}
+	pending, _ = s.ledger.Within(pendingTimeout).Pending(ctx) // the caller reads the log instead
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.pending, s.hasAsked = cmp.Or(pending, s.pending), true
+	return s.pending
+}
+
+// FirstOffsets implements [kafkabatch.Logs].
+func (k kafkaLogs) FirstOffsets(ctx context.Context, topic string, partition uint32, numbers []uint64) (map[uint64]uint64, error) {
+	b, err := k.client.describeUndecided(ctx, dispatch.Name{Topic: topic, Partition: partition})
+	if err != nil {
+		return nil, err
+	}
+	first := map[uint64]uint64{}
+	note := func(runs []ledger.Run, _ Cursor) bool {
+		for _, r := range runs {
+			if known, isKnown := first[r.Number]; (!isKnown || r.From < known) && slices.Contains(numbers, r.Number) {
+				first[r.Number] = r.From
+			}
+		}
+		return len(first) < len(numbers)
+	}
+	err = k.client.scanRuns(ctx, b.name, b.cursorAt(b.unknownFrom), b.cursorAt(b.unknownTo), note)
+	note(b.firsts, b.end)
+	return first, err
+}
+
+// A checkedStretch of a log has been read, and has no undecided record.
+type checkedStretch struct {
+	topicID  string
+	history  uint64
+	from, to uint64
+}
+
+// checkedStretches lets a request go on where an earlier one has run out of time.
+type checkedStretches struct {
+	mu    sync.Mutex
+	byLog map[dispatch.Name]checkedStretch
+}
+
+// get returns a stretch, which may be empty, that includes the beginning of a log's unknown stretch.
+func (c *checkedStretches) get(b *logBounds, history uint64) checkedStretch {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s := c.byLog[b.name]
+	if s.topicID == b.end.TopicID && s.history == history && s.from <= b.unknownFrom && b.unknownFrom <= s.to {
+		return s
+	}
+	return checkedStretch{b.end.TopicID, history, b.unknownFrom, b.unknownFrom}
+}
+
+func (c *checkedStretches) put(n dispatch.Name, s checkedStretch) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.byLog == nil || len(c.byLog) >= maxReaders {
+		c.byLog = map[dispatch.Name]checkedStretch{}
+	}
+	c.byLog[n] = s
+}
