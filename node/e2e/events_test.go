@@ -130,7 +130,7 @@ func (e *eventsRun) client(first int, in io.Reader, out io.Writer, args ...strin
 }
 
 func (e *eventsRun) checkEdges() {
-	longest := strings.Repeat("x", storage.MaxBytes)
+	longest := strings.Repeat("x", storage.MaxBytes-1) // a record takes one more byte
 	odd := "\n\r\n\x00\xff\n" + longest + "\n" + strings.Repeat("\n", 2*storage.MaxEvents+1) + "no line break"
 	for _, step := range []struct{ command, in, out, err string }{
 		{command: "consume edges", err: "does not exist"},

@@ -167,7 +167,7 @@ func TestFloodIsRefusedAndSparesOtherPartitions(t *testing.T) {
 		for i := range 300 {
 			c.Go("flood", func(ctx context.Context) {
 				began := c.Now()
-				if _, err := c.logs(c.Node(1+i%3)).Append(ctx, "floods", 0, make([]byte, storage.MaxBytes)); err == nil {
+				if _, err := c.logs(c.Node(1+i%3)).Append(ctx, "floods", 0, make([]byte, storage.MaxBytes-1)); err == nil {
 					stored++
 				} else {
 					refused++
@@ -177,7 +177,7 @@ func TestFloodIsRefusedAndSparesOtherPartitions(t *testing.T) {
 		}
 		c.sleep(time.Second)
 		c.After(time.Second, func() { leader.AppDisk().SetModel(testkit.AppDiskModel{}) })
-		_, err := c.logs(leader).Append(c.ctx, "orders", 0, make([]byte, storage.MaxBytes))
+		_, err := c.logs(leader).Append(c.ctx, "orders", 0, make([]byte, storage.MaxBytes-1))
 		c.must(err)
 		c.await("all are answered", time.Minute, func() bool { return stored+refused == 301 })
 		_, end, err := c.logs(leader).Bounds(c.ctx, "floods", 0)

@@ -123,7 +123,7 @@ func TestOneFullDiskDoesNotStopThePartition(t *testing.T) {
 	await.Medium(t)
 	for _, leads := range []bool{false, true} {
 		simulate(t, testkit.Scenario{}, func(c *cluster) {
-			c.create("orders", topic.Config{Partitions: 1})
+			c.create("orders", withRecords("false"))
 			small := map[bool]*testkit.Node{true: c.leader("orders"), false: c.follower("orders")}[leads]
 			small.AppDisk().SetModel(testkit.AppDiskModel{Capacity: 200 << 10})
 			c.sleep(2 * time.Second)

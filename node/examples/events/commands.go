@@ -86,7 +86,7 @@ func (c *client) produce() error {
 		stored += bytes.Count(batch.lines, []byte("\n"))
 	}
 	if errors.Is(in.Err(), bufio.ErrTooLong) {
-		return fmt.Errorf("only the first %d lines are stored: the next has more than %d bytes", stored, storage.MaxBytes)
+		return fmt.Errorf("only the first %d lines are stored: the next has more than %d bytes", stored, maxBody-1)
 	}
 	return in.Err()
 }

@@ -21,8 +21,8 @@ import (
 const (
 	// A read waits for new events for most of its time.
 	requestTimeout, readWait = 5 * time.Second, 4500 * time.Millisecond
-	// maxBody has room for the longest event and its line break.
-	maxBody = storage.MaxBytes + 1
+	// maxBody is that of an append, in which each event takes one more byte, just as its line break does.
+	maxBody = storage.MaxBytes
 )
 
 // server answers for all partitions, whichever nodes lead them.
