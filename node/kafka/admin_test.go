@@ -157,7 +157,7 @@ func existenceComesFirst(c *cluster) {
 }
 
 func operatorsAndClientsShareSettings(c *cluster) {
-	kept := topic.Settings{"log.backup": "true", "log.protected": "true", "log.records": "true", "log.compression": "producer", "owner": "me", "retention.ms": "1000"}
+	kept := topic.Settings{"log.backup": "true", "log.key_hash": "murmur2", "log.protected": "true", "log.records": "true", "log.compression": "producer", "owner": "me", "retention.ms": "1000"}
 	must(c.t, c.nodes[0].Topics().Create(c.ctx, "shared", topic.Config{Partitions: 1, Settings: &kept}))
 	w := c.dial(2)
 	w.wantOwn("shared")
