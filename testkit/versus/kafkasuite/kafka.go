@@ -36,6 +36,7 @@ var (
 		fastKafka: {
 			"broker.heartbeat.interval.ms=500", "broker.session.timeout.ms=2000",
 			"controller.quorum.fetch.timeout.ms=1000", "controller.quorum.election.timeout.ms=500",
+			"add.partitions.to.txn.retry.backoff.ms=1", // instead of 20, while the last transaction is being finished
 		},
 	}
 )
@@ -70,7 +71,7 @@ func kafkaSystems() (_ []runner.System, isInstalled bool) {
 	return []runner.System{
 		{Name: syncingKafka, Version: version, Settings: "promises what we do: " + strings.Join(ownProperties[syncingKafka], ", ") + ", " + common},
 		{Name: defaultKafka, Version: version, Settings: "no syncs, and no TLS between replicas: " + common},
-		{Name: fastKafka, Version: version, Settings: "as kafka, only for the failures, with short timers: " + strings.Join(ownProperties[fastKafka], ", ")},
+		{Name: fastKafka, Version: version, Settings: "as kafka, only for the failures and transactions/1/tuned, with short timers: " + strings.Join(ownProperties[fastKafka], ", ")},
 	}, true
 }
 

@@ -68,6 +68,9 @@ func (s *session) producerOptions() []kgo.Opt {
 	if s.batchBytes > 0 {
 		options = append(options, kgo.ProducerBatchMaxBytes(s.batchBytes))
 	}
+	if s.hasShortBackoff { // the default is 20 ms
+		options = append(options, kgo.ConcurrentTransactionsBackoff(time.Millisecond))
+	}
 	if s.isImpatient { // by default it waits 20 s for a silent server, which would hide how long the systems take
 		options = append(options, kgo.ProduceRequestTimeout(time.Second), kgo.RequestTimeoutOverhead(time.Second),
 			kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }))

@@ -45,6 +45,8 @@ type workload struct {
 	// isTransactional gives each partition a transactional producer, which runs backlogTransactions before the first round.
 	isTransactional, abortsATenth bool
 	backlogTransactions           int64
+	// hasShortBackoff lets a producer repeat at once a request that has come before Kafka has finished the last transaction.
+	hasShortBackoff bool
 	// emptyProducers is the number of producers whose transactions have no records. If emptyTransactions is set, a round
 	// lasts until they have run that many.
 	emptyProducers    int
@@ -71,6 +73,7 @@ var (
 	failover      = workload{name: "failover", partitions: 16, open: 16, isImpatient: true}
 
 	oneTransactor    = workload{name: "transactions/1", partitions: 1, isSmall: true, open: 1, isTransactional: true}
+	tunedTransactor  = workload{name: "transactions/1/tuned", partitions: 1, isSmall: true, open: 1, isTransactional: true, hasShortBackoff: true}
 	manyTransactors  = workload{name: "transactions/16", partitions: 16, isSmall: true, open: 16, isTransactional: true}
 	committedBacklog = workload{name: "transactions/read", partitions: 16, isSmall: true, open: 16, isTransactional: true, abortsATenth: true, backlogTransactions: 1000}
 	ledgerRate       = workload{name: "ledger/rate", partitions: 1, open: 1, emptyProducers: 128}
@@ -120,7 +123,7 @@ func (b *bench) cases(systems []string) (cases []runner.Case) {
 	add := func(c runner.Case, s setup, do round) {
 		measure := func(ctx context.Context, r runner.Round) (runner.Sample, error) { return b.measure(ctx, r, s, do) }
 		c.Measure = runner.Each(measure, systems...)
-		if s.workload != failover {
+		if s.workload != failover && s.workload != tunedTransactor {
 			delete(c.Measure, fastKafka)
 		}
 		if s.emptyProducers > 0 { // Kafka has no ledger
@@ -142,7 +145,7 @@ func (b *bench) cases(systems []string) (cases []runner.Case) {
 		c.Slow = w != backlog
 		add(c, setup{workload: w, hasTLS: true}, w.round())
 	}
-	for _, w := range []workload{oneTransactor, manyTransactors, committedBacklog} {
+	for _, w := range []workload{oneTransactor, tunedTransactor, manyTransactors, committedBacklog} {
 		add(runner.Case{Name: w.name, Unit: "1/s", Per: "1,000 transactions", Slow: w == committedBacklog}, setup{workload: w}, w.round())
 	}
 	add(runner.Case{Name: "transactions/read/ratio", Unit: "count", Slow: true}, setup{workload: committedBacklog}, (*session).compareIsolations)

@@ -51,8 +51,9 @@ var tables = []table{
 		{name: "keyed", title: "median time to a group, at 2,000 keyed records a second", delays: "its p50 and p99"},
 		{name: "partitions", title: "producing to 1,000 partitions", bar: "1,000 partitions", against: kafkas},
 	}},
-	{"transactions", "kafka --for 1s", []column{ours, kafkas[1]}, []line{
+	{"transactions", "kafka --for 1s", []column{ours, kafkas[1], {"kafka-fast", "Kafka with short backoffs"}}, []line{
 		{name: "transactions/1", title: "transactions of one producer"},
+		{name: "transactions/1/tuned", title: "the same with a backoff of 1 ms in the client"},
 		{name: "transactions/16", title: "transactions of 16 producers"},
 		{name: "transactions/read", title: "reading committed records"},
 		{name: "transactions/read/ratio", title: "that rate, divided by the one with `read_uncommitted`"},
