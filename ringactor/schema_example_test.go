@@ -30,6 +30,7 @@ func ExampleKind_CheckSchema() {
 	}
 
 	type Guest struct{ Name string }
+	fmt.Println("the run that creates the file passes:", passes(ringactor.Define[Guest]("guest").Kind))
 	fmt.Println("the first version passes:", passes(ringactor.Define[Guest]("guest").Kind))
 
 	type Renamed struct{ FullName string }
@@ -40,6 +41,7 @@ func ExampleKind_CheckSchema() {
 	}
 	fmt.Println("with its stored name as a tag:", passes(ringactor.Define[Tagged]("guest").Kind))
 	// Output:
+	// the run that creates the file passes: false
 	// the first version passes: true
 	// a renamed field passes: false
 	// with its stored name as a tag: true

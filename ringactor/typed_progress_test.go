@@ -126,7 +126,7 @@ func kindWithProgress[P any](times int) ringactor.Kind {
 
 func TestTheTypeOfProgressIsChecked(t *testing.T) {
 	file, c := filepath.Join(t.TempDir(), "upload.schema"), &complaints{T: t}
-	kindWithProgress[struct{ Parts int }](1).CheckSchema(t, file)
+	kindWithProgress[struct{ Parts int }](1).CheckSchema(c, file)
 	kindWithProgress[struct{ Chunks int }](1).CheckSchema(c, file)
 	ringactor.NewHarness(c, kindWithProgress[chan int](1))
 	ringactor.NewHarness(c, kindWithProgress[int](2))

@@ -98,6 +98,16 @@ func withEveryForm[N any]() schemaChecker {
 
 func protoKind[S proto.Message]() schemaChecker { return ringactor.Durable[S]("c", nil) }
 
+func TestCheckSchemaFailsWithoutItsFile(t *testing.T) {
+	file, c := filepath.Join(t.TempDir(), "testdata", "c.schema"), &complaints{T: t}
+	kindWith[int]().CheckSchema(c, file)
+	if !strings.Contains(c.text, file+" was missing") {
+		t.Errorf("the complaints are %q", c.text)
+	}
+	kindWith[int]().CheckSchema(t, file)
+	ringactor.Actors("stores-nothing", nil).CheckSchema(t, filepath.Join(t.TempDir(), "none.schema"))
+}
+
 func TestCheckSchemaComparesProtobufByNumbers(t *testing.T) {
 	wide := protoKind[*wrapperspb.Int64Value]()
 	expectSchema(t, "State cents 1: int32", "", wide)

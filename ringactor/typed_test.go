@@ -234,7 +234,7 @@ func TestTypedStatesSurviveDeployments(t *testing.T) {
 	}
 
 	file, c := filepath.Join(t.TempDir(), "testdata", "c.schema"), &complaints{T: t}
-	ringactor.Define[v1]("c").CheckSchema(c, file)
+	ringactor.Define[v1]("c").CheckSchema(&complaints{T: t}, file) // it creates the file
 	ringactor.Define[v2]("c").CheckSchema(c, file)
 	ringactor.Define[v1]("c").CheckSchema(c, file)
 	ringactor.Define[v1]("c", ringactor.Removed("Color")).CheckSchema(c, file)

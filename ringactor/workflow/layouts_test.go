@@ -256,6 +256,7 @@ func TestCheckSchemaOfAWorkflow(t *testing.T) {
 			k.With().CheckSchema(t, dir+"/"+k.Name)
 		}
 	}
+	check(&objections{T: t}, newPricing[original]().kinds) // it creates the files
 	check(t, newPricing[original]().kinds)
 	check(o, newPricing[renamed]().kinds)
 	check(t, newPricing[extended]().kinds)
@@ -271,7 +272,7 @@ func TestCheckSchemaOfAWorkflowWithoutActivities(t *testing.T) {
 	type before struct{ Cents int }
 	type after struct{ Amount int }
 	file, o := t.TempDir()+"/flow", &objections{T: t}
-	workflow.Define("flow", func(*workflow.Run, before) (int, error) { return 0, nil }).CheckSchema(t, file)
+	workflow.Define("flow", func(*workflow.Run, before) (int, error) { return 0, nil }).CheckSchema(o, file)
 	workflow.Define("flow", func(*workflow.Run, after) (int, error) { return 0, nil }).CheckSchema(o, file)
 	if !strings.Contains(o.text, "Cents is gone") {
 		t.Errorf("a renamed field gives %q", o.text)
