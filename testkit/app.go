@@ -16,8 +16,8 @@ import (
 type App struct {
 	// Kinds run on all nodes. Give their activities fakes.
 	Kinds []ringactor.Kind
-	// Next lists all kinds of the app's next version. While the clients run, it is deployed node by node, rolled back,
-	// and deployed again.
+	// Next lists all kinds of the app's next version. While the clients run, it is deployed, rolled back, and deployed
+	// again. One node at a time is drained and started again, and the next one waits until it is ready.
 	Next []ringactor.Kind
 	// Prepare runs before the clients and the faults begin. An error fails the seed.
 	Prepare func(ctx context.Context, c *Caller) error
@@ -25,7 +25,7 @@ type App struct {
 	// the faults, often several at once. They run outside the nodes, so no crash interrupts them.
 	//
 	// A client may give up by returning an error that faults cause: ringactor.ErrUnknownOutcome, ErrUnavailable,
-	// ErrNoLeader or ErrBusy. Any other error fails the seed.
+	// ErrNoLeader or ErrBusy. Any other error fails the seed, and the test fails if no client succeeds.
 	Client func(ctx context.Context, c *Caller) error
 	// Clients is how many clients arrive; default 100.
 	Clients int
@@ -45,18 +45,18 @@ const (
 	defaultPatience = 5 * time.Minute
 )
 
-// AppScenario returns a scenario that runs an app under the faults of [Mixed], heals them, waits for the app's open
+// AppScenario returns a scenario that runs an app under the faults of [Thorough], heals them, waits for the app's open
 // work, and then checks the result. Give it to [Run]. Before that you can change its fields, such as Nodes, For,
 // Chaos, Bubble or Parallel.
 //
 // newApp is called for each run, before the nodes start, so create the fakes in it. They can take random numbers
 // from [World.Rand], and fail the seed at any time with [World.Require].
 func AppScenario(newApp func(w *World) App) Scenario {
-	return Scenario{Chaos: Mixed, newApp: newApp}
+	return Scenario{Chaos: Thorough, newApp: newApp}
 }
 
 // Caller connects a function of an [App] to the cluster. It is a [ringactor.Node], so pass it to requests, workflows
-// and scans. Like a load balancer, it moves on to another node when its own is down.
+// and scans. Like a load balancer, it moves on to another node when its own is down or drains.
 type Caller struct {
 	// Number counts the clients from 1, in the order in which they arrive. It is 0 in Prepare and Check.
 	Number int
@@ -64,13 +64,16 @@ type Caller struct {
 	Rand *rand.Rand
 
 	app *appRun
+	// home selects the node that it tries first.
+	home int
 }
 
 // Node returns the node that the caller uses at the moment. Don't keep it, because calls fail once it has crashed.
 func (c *Caller) Node() *node.Node {
 	nodes := c.app.world.nodes
 	for i := range nodes {
-		if n := nodes[(c.Number+i)%len(nodes)]; n.hasJoined() {
+		n := nodes[(c.home+i)%len(nodes)]
+		if n.hasJoined() && (!n.leaving || c.app.world.scenario.noDrains) {
 			return n.running
 		}
 	}

@@ -36,12 +36,16 @@ type appRun struct {
 	world        *World
 	firstProcess *node.Node // takes the calls while no node is up, and fails them
 	runsNext     map[*Node]bool
+	rollout      appRollout
+	arrivals     appArrivals
 	running      []string // the tasks that have not returned
 	ended        [3]int   // clients, by outcome
 }
 
 func newAppRun(w *World) *appRun {
 	a := &appRun{App: w.scenario.newApp(w), world: w, runsNext: map[*Node]bool{}}
+	a.rollout.app = a
+	a.arrivals.app = a
 	if len(a.Kinds) == 0 || a.Clients < 0 || a.Patience < 0 {
 		w.failWorld("the App has %d kinds, %d clients and a patience of %v: want a kind, and nothing negative", len(a.Kinds), a.Clients, a.Patience)
 	}
@@ -60,17 +64,16 @@ func (a *appRun) kindsOf(n *Node) []ringactor.Kind {
 }
 
 // start prepares the app, and schedules its clients and deployments.
-func (a *appRun) start() {
+func (a *appRun) start(faults []Fault) {
 	w := a.world
 	a.awaitCluster()
 	a.firstProcess = w.nodes[0].running
 	a.call("Prepare", a.Prepare)
-	if a.Client != nil {
-		a.scheduleClients()
-	}
-	if len(a.Next) > 0 && !w.scenario.deploysLast {
+	deploys := len(a.Next) > 0 && !w.scenario.deploysLast
+	a.arrivals.schedule(faults, deploys)
+	if deploys {
 		w.chaos.injected = append(w.chaos.injected, Fault{Kind: rollout})
-		a.scheduleDeployments()
+		a.rollout.schedule()
 	}
 }
 
@@ -80,7 +83,7 @@ func (a *appRun) finish() {
 	a.awaitCluster()
 	a.awaitTasks(w.Now())
 	if len(a.Next) > 0 {
-		a.completeDeployment()
+		a.rollout.complete()
 		a.call(kitCaller, a.replayRuns)
 	}
 	work := a.awaitWork()
@@ -131,13 +134,14 @@ func (a *appRun) look() (work []boundary.Work) {
 }
 
 // spawn starts a function of the app as a task, and calls ended with its result.
-func (a *appRun) spawn(name string, number int, f func(context.Context, *Caller) error, ended func(error)) {
+func (a *appRun) spawn(name string, c Caller, f func(context.Context, *Caller) error, ended func(error)) {
 	w := a.world
-	c := &Caller{Number: number, Rand: w.SeededRand("app/" + name), app: a}
+	c.Rand = w.SeededRand("app/" + name)
+	c.app = a
 	a.running = append(a.running, name)
 	w.Go(name, func(ctx context.Context) {
 		defer w.inTurn(name, func() { a.running = slices.DeleteFunc(a.running, func(other string) bool { return other == name }) })
-		err := f(boundary.WithCaller(ctx, name), c)
+		err := f(boundary.WithCaller(ctx, name), &c)
 		w.inTurn(name, func() { ended(err) })
 	})
 }
@@ -146,7 +150,7 @@ func (a *appRun) spawn(name string, number int, f func(context.Context, *Caller)
 func (a *appRun) call(name string, f func(context.Context, *Caller) error) {
 	w := a.world
 	if f != nil && w.Failure() == nil {
-		a.spawn(name, 0, f, func(err error) { w.Require(name+" fails", err == nil, "%v", err) })
+		a.spawn(name, Caller{}, f, func(err error) { w.Require(name+" fails", err == nil, "%v", err) })
 		a.awaitTasks(w.Now())
 	}
 }
@@ -164,25 +168,8 @@ func (a *appRun) awaitTasks(began time.Duration) {
 	}
 }
 
-func (a *appRun) scheduleClients() {
-	w, r := a.world, a.world.SeededRand("app/arrivals")
-	times := make([]time.Duration, max(a.Clients, 0))
-	for i := range times {
-		times[i] = time.Duration(r.Float64() * float64(w.scenario.For))
-		isCrowd := r.IntN(3) == 0
-		if isCrowd && i > 0 {
-			times[i] = times[i-1]
-		}
-	}
-	slices.Sort(times)
-	for i, at := range times {
-		name := fmt.Sprint("client ", i+1)
-		w.After(at, func() { a.spawn(name, i+1, a.Client, func(err error) { a.onClientEnded(name, err) }) })
-	}
-}
-
 func (a *appRun) onClientEnded(name string, err error) {
-	a.world.Sometimes("a client succeeds", err == nil)
+	a.world.noteClient(err == nil, err)
 	switch {
 	case err == nil:
 		a.ended[OK]++
@@ -192,44 +179,6 @@ func (a *appRun) onClientEnded(name string, err error) {
 		a.ended[Failed]++
 	default:
 		a.world.Fail("Client fails", "%s: %v", name, err)
-	}
-}
-
-// scheduleDeployments ends with the next version, because a rollback may rightly park the runs of that version, and
-// refuse the states that it has migrated.
-func (a *appRun) scheduleDeployments() {
-	w, r := a.world, a.world.SeededRand("app/deployments")
-	quarter := w.scenario.For / 4
-	for round, verb := range []string{"restarts with the next version", "is rolled back", "restarts with the next version again"} {
-		pace := time.Duration((0.2 + 0.6*r.Float64()) * float64(quarter) / float64(len(w.nodes)))
-		for place, i := range r.Perm(len(w.nodes)) {
-			w.After(time.Duration(round+1)*quarter+time.Duration(place)*pace, func() {
-				w.story.addEvent("node %d %s", i+1, verb)
-				a.install(w.nodes[i], round != 1)
-			})
-		}
-	}
-}
-
-// completeDeployment gives the next version to the nodes that lack it.
-func (a *appRun) completeDeployment() {
-	outdated := slices.DeleteFunc(a.world.Nodes(), func(n *Node) bool { return a.runsNext[n] })
-	if len(outdated) == 0 {
-		return
-	}
-	a.awaitWork()
-	a.world.story.addEvent("all nodes now have the next version")
-	for _, n := range outdated {
-		a.install(n, true)
-	}
-	a.awaitCluster()
-}
-
-func (a *appRun) install(n *Node, next bool) {
-	a.runsNext[n] = next
-	a.world.Record(Event{Kind: "deploy", Node: n.ID()})
-	if n.Up() {
-		n.Restart()
 	}
 }
 

@@ -131,6 +131,40 @@ func TestAppObjects(t *testing.T) {
 	}
 }
 
+func TestServingNoClientIsAFailure(t *testing.T) {
+	busy := AppScenario(func(*World) App {
+		return App{Kinds: gadgetKinds(), Client: func(context.Context, *Caller) error { return ringactor.ErrBusy }}
+	})
+	busy.Nodes, busy.For, busy.Chaos = 1, time.Second, Plan{}
+	err := Find(busy, 3)
+	if !errors.Is(err, ringactor.ErrBusy) || !strings.Contains(err.Error(), "none of 300 clients was served") {
+		t.Errorf("an app that is always busy gives %v", err)
+	}
+	driven := Scenario{Nodes: 1, For: 5 * time.Second, Setup: func(w *World) {
+		w.Drive(3, 100, func(_ *Client, _ *Node, done func(Outcome)) { done(Unknown) })
+	}}
+	if err := Find(driven, 1); !strings.Contains(fmt.Sprint(err), "the test has shown nothing") {
+		t.Errorf("operations that all fail give %v", err)
+	}
+}
+
+// A plan from before deployments had drains must still describe the same run.
+func TestSavedPlanWithoutDrainsCrashesItsNodes(t *testing.T) {
+	s := AppScenario(func(*World) App { return App{Kinds: gadgetKinds(), Next: gadgetKinds(), Client: ordering("count")} })
+	var events []string
+	s.Setup = func(w *World) {
+		w.On(Match{Where: func(e Event) bool { return e.Kind == "leave" || e.Kind == "crash" }}, func(e Event) {
+			events = append(events, fmt.Sprint(e.Kind, e.Node, "@", w.Now().Truncate(time.Second)))
+		})
+	}
+	r := runSeed(t, 1, s, runOptions{faults: []Fault{{Kind: rollout}}, noDrains: true})
+	wantReport(t, "the plan", r, "")
+	const want = "crash3@8s crash1@9s crash2@9s crash3@16s crash2@16s crash1@17s crash3@23s crash2@24s crash1@24s"
+	if got := strings.Join(events, " "); got != want {
+		t.Errorf("the events are %q, want %q", got, want)
+	}
+}
+
 func TestAppNoticesThatWaitingRunsNoLongerFit(t *testing.T) {
 	first := workflow.Define("flow", func(w *workflow.Run, _ int) (int, error) { return 0, w.Sleep(48 * time.Hour) })
 	next := workflow.Define("flow", func(*workflow.Run, int) (int, error) { return 0, nil })

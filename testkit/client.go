@@ -211,7 +211,10 @@ func (w *World) drive(first, clients int, perSecond float64, turn func(c *Client
 				turn(c, w.anyNode(c.rand), next)
 			}
 		}
-		next = func(Outcome) { w.After(pause(), begin) }
+		next = func(o Outcome) {
+			w.noteClient(o == OK, nil)
+			w.After(pause(), begin)
+		}
 		w.After(pause(), begin)
 	}
 }

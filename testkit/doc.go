@@ -77,6 +77,7 @@
 //	-testkit.seed N       first seed, 1 by default; if it is given, saved plans are not replayed
 //	-testkit.seeds N      how many seeds, 3 by default; with Scenario.Parallel they use all processors
 //	-testkit.budget D     begin no seed after this much real time
+//	-testkit.demand N     require each World.Sometimes only in runs of N seeds or more; 1 by default, and 20 with -testkit.seed
 //	-testkit.twice        run each seed twice, compare the traces, and name the first actor that differs
 //	-testkit.plan FILE    replay a saved plan instead of seeds
 //	-testkit.shrink=false report a failure without reducing its faults
@@ -89,6 +90,6 @@
 //
 // # Limits
 //
-// A world runs on one goroutine, so tests may run side by side with t.Parallel. Actors that start goroutines or use protoactor's own
-// timers need [Scenario.Bubble], which is several times slower. [Scenario.FailOnRealTimers] checks that.
+// A world runs on one goroutine, so tests may run side by side with t.Parallel. Actors that start goroutines or use real
+// timers need [Scenario.Bubble], which is several times slower. [Run] notices protoactor's timers, and repeats that seed in a bubble.
 package testkit

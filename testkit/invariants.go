@@ -102,8 +102,9 @@ func (ch *checks) await(e eventual) {
 	}
 }
 
-// Sometimes records whether something was true at least once. If it never was in a run of 20 seeds or more, the run goes on
-// with further seeds until it is. The test fails if 200 seeds aren't enough.
+// Sometimes records whether something was true at least once. If it never was in the test's seeds, [Run] goes on with
+// further seeds until it is. The test fails if 200 seeds, or half of the time that go test has left, aren't enough.
+// A run of fewer than 20 seeds that -testkit.seed has chosen requires nothing.
 func (w *World) Sometimes(name string, ok bool) {
 	w.sometimes[name] = w.sometimes[name] || ok
 }

@@ -1,12 +1,16 @@
 package testkit
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
-// Thorough is [Mixed] with outages, which last until the cluster has moved the node's work elsewhere. Only then does a
-// missing fence show, so use it for apps. Its other faults are those that Mixed has with the same seed.
+// Thorough is [Mixed] with orderly stops, and with outages that last until the cluster has moved the node's work elsewhere.
+// Only then does a missing fence show, so it is the plan of an [AppScenario]. Its other faults are those that Mixed has with the same seed.
 var Thorough = func() Plan {
 	p := Mixed
 	p.Outage = 5 * time.Second
+	p.Leave = 10 * time.Second
 	return p
 }()
 
@@ -47,6 +51,10 @@ func (p Plan) drawOutages(w *World) (out []Fault) {
 	for f := draw(gap(), 0); f.At+f.During < lastAt; f = draw(f.At+f.During+gap(), 0) {
 		out = append(out, f)
 	}
+	// A node that is cut off gives its work up by itself, so only a pause is sure to put an old actor beside its successor.
+	if !slices.ContainsFunc(out, func(f Fault) bool { return f.Arg == outagePause }) {
+		last.Arg = outagePause
+	}
 	return append(out, last)
 }
 
@@ -66,7 +74,7 @@ func (c *chaos) beginOutage(n *Node, f Fault) {
 	switch {
 	case c.faultsOver:
 		return
-	case c.absent != nil, !n.Up(), n.Paused(), n.leaving, n.disk.Failing():
+	case c.absent != nil, !n.Up(), n.Paused(), n.leaving, n.disk.Failing(), w.app != nil && w.app.rollout.isReplacing:
 		w.After(100*time.Millisecond, func() { c.beginOutage(n, f) })
 		return
 	case f.Arg == outagePause:
@@ -78,6 +86,9 @@ func (c *chaos) beginOutage(n *Node, f Fault) {
 		c.reviveAfter(n, f.During)
 	}
 	w.Count(outageKind)
+	if w.app != nil {
+		w.app.arrivals.onOutage(n, f.During)
+	}
 	c.absent = n
 	w.After(f.During, func() { c.absent = nil })
 }

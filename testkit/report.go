@@ -28,6 +28,8 @@ type savedPlan struct {
 	Rewinds   bool    `json:"rewinds,omitempty"`    // the seed has drawn operators who rewind runs
 	Distant   bool    `json:"distant,omitempty"`    // the seed has spread the nodes over zones or regions
 	Far       bool    `json:"far,omitempty"`        // its round trips are up to a third of the election timeout
+	Bubble    bool    `json:"bubble,omitempty"`     // the seed has run in a bubble
+	Drains    bool    `json:"drains,omitempty"`     // its App is deployed with drains, and has clients for them and for outages
 	Invariant string  `json:"invariant"`
 	Message   string  `json:"message"`
 	Faults    []Fault `json:"faults"`
@@ -78,7 +80,11 @@ func explain(t *testing.T, s Scenario, r result) string {
 		shrunk, replays = shrink(t, s, r)
 	}
 	f := shrunk.failure
-	path := save(t, savedPlan{Test: t.Name(), Seed: r.seed, Vary: r.vary, LowLimits: r.lowLimits, Extended: r.extended, Rewinds: r.rewinds, Distant: r.distant, Far: r.far, Invariant: f.Invariant, Message: f.Message, Faults: shrunk.injected}, shrunk.log)
+	path := save(t, savedPlan{
+		Test: t.Name(), Seed: r.seed, Vary: r.vary, LowLimits: r.lowLimits, Extended: r.extended, Rewinds: r.rewinds,
+		Distant: r.distant, Far: r.far, Bubble: r.inBubble, Drains: r.drains,
+		Invariant: f.Invariant, Message: f.Message, Faults: shrunk.injected,
+	}, shrunk.log)
 	flags := fmt.Sprintf("-testkit.seed=%d -testkit.seeds=1", r.seed)
 	if replays {
 		flags = "-testkit.plan=" + path
@@ -219,7 +225,10 @@ func replay(t *testing.T, s Scenario, files ...string) {
 	}
 	run := func(i int) result {
 		p := plans[i]
-		return runSeed(t, p.Seed, s, runOptions{faults: append([]Fault{}, p.Faults...), vary: p.Vary, usualLimits: !p.LowLimits, basic: !p.Extended, noRewinds: !p.Rewinds, nearby: !p.Distant, notFar: !p.Far})
+		return runSeed(t, p.Seed, s, runOptions{
+			faults: append([]Fault{}, p.Faults...), vary: p.Vary, usualLimits: !p.LowLimits, basic: !p.Extended,
+			noRewinds: !p.Rewinds, nearby: !p.Distant, notFar: !p.Far, bubble: p.Bubble, noDrains: !p.Drains,
+		})
 	}
 	for r := range inOrder(t, s.workers(), len(plans), func() bool { return true }, run) {
 		if r.failure != nil {

@@ -374,11 +374,13 @@ func TestFaultOfANodeThatNeverJoined(t *testing.T) {
 
 func TestWhatSometimesHappensMustHappen(t *testing.T) {
 	await.Medium(t)
-	if out, ok := planted(t, t.TempDir(), "sometimes", "-testkit.seeds=20"); ok || !strings.Contains(out, "never happened in 20 seeds: never hit") {
+	// The last flag takes back what our own tests set, which leaves the defaults of an app's test.
+	out, ok := planted(t, t.TempDir(), "sometimes", "-testkit.demand=0")
+	if ok || !strings.Contains(out, "never happened in 3 seeds: never hit") {
 		t.Fatalf("a Sometimes that never was true passes:\n%s", out)
 	}
-	if out, ok := planted(t, t.TempDir(), "sometimes", "-testkit.seeds=5"); !ok {
-		t.Fatalf("five seeds are too few to ask for it:\n%s", out)
+	if out, ok := planted(t, t.TempDir(), "sometimes", "-testkit.seed=5", "-testkit.demand=0"); !ok {
+		t.Fatalf("three chosen seeds are too few to ask for it:\n%s", out)
 	}
 }
 

@@ -83,7 +83,7 @@ type Scenario struct {
 	Vary func(r *rand.Rand, s *Scenario)
 	// Bubble runs the world under testing/synctest. It is for tasks that use goroutines, channels,
 	// package time or context.WithTimeout, and for actors that use goroutines, RequestFuture with a
-	// timeout, SetReceiveTimeout or protoactor's scheduler.
+	// timeout. [Run] sets it by itself for a seed in which an actor uses SetReceiveTimeout or protoactor's scheduler.
 	Bubble bool
 	// ActorsOnly is for apps without a cluster: the nodes run the actors that the scenario spawns and what connects them, but no Raft, membership or
 	// partitions.
@@ -98,13 +98,11 @@ type Scenario struct {
 	// OnStart is called after each start of a node, as soon as it listens and before it belongs to a cluster. That is when
 	// node.Start returns, so spawn the app's own actors here. It must not run the world.
 	OnStart func(*World, *Node)
-	// FailOnRealTimers fails the test if an actor uses protoactor's scheduler or SetReceiveTimeout without Bubble. Otherwise
-	// that is only a warning in the test's log, because a timer that never matters does no harm.
-	FailOnRealTimers bool
 
 	newApp       func(*World) App // nil unless AppScenario has made it
 	machine      *Machine         // nil unless MachineScenario has made it
 	deploysLast  bool             // the saved plan of an App lacks the rollout
+	noDrains     bool             // a saved plan rules out drains in deployments
 	notesCrashes bool             // the nodes have crash notes, and so set work aside
 	endsAtRest   bool             // see checks.checkRest
 	basic        bool             // a saved plan rules out an extended world
@@ -150,12 +148,13 @@ type World struct {
 	bank      *load.Bank
 	backups   *backups
 	reader    reader
+	served    served
 	app       *appRun     // nil unless the scenario is an AppScenario
 	machine   *machineRun // nil unless the scenario is a MachineScenario
 	story     *story      // nil unless the run may be reported
 	servers   map[*Node]servers
-	leftovers []string        // at the end of the run
-	scheduler *schedulerWatch // nil unless the seed is watched
+	leftovers []string    // at the end of the run
+	timers    *timerWatch // nil unless the seed is watched
 
 	applyTimes map[int]time.Duration // by node: what its state machines take for a message, beside the model's time
 
@@ -195,22 +194,22 @@ func (w *World) beforeTurn(h *world.Host, actor string, message any) {
 	if len(w.chaos.byStep) > 0 {
 		w.chaos.injectPlanned()
 	}
-	if w.scheduler != nil && !actors.Reserved(actor) {
-		w.scheduler.record(true)
+	if w.timers != nil && !actors.Reserved(actor) {
+		w.timers.record(true)
 	}
 }
 
 func (w *World) afterStep() {
-	w.scheduler.record(false)
+	w.timers.record(false)
 	w.checks.checkInvariants()
 }
 
 // callApp calls the scenario's OnStart or OnReady, which may be nil.
 func (w *World) callApp(f func(*World, *Node), n *Node) {
 	if f != nil {
-		w.scheduler.record(true)
+		w.timers.record(true)
 		f(w, n)
-		w.scheduler.record(false)
+		w.timers.record(false)
 	}
 }
 

@@ -71,7 +71,7 @@ func TestAgentUnderFaults(t *testing.T) {
 		first = append(first, c.Word)
 	}
 	testkit.Run(t, testkit.Scenario{
-		Kinds: []ringactor.Kind{model(simulated).kind()}, For: 15 * time.Second, Chaos: testkit.Mixed, FailOnRealTimers: true,
+		Kinds: []ringactor.Kind{model(simulated).kind()}, For: 15 * time.Second, Chaos: testkit.Mixed,
 		OnReady: func(_ *testkit.World, n *testkit.Node) {
 			n.Go("talk", visitors[n.ID()-1].talk)
 			n.Go("decide", visitors[n.ID()-1].decide)

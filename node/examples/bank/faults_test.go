@@ -35,7 +35,7 @@ type request struct {
 func TestTransfersUnderFaults(t *testing.T) {
 	var todo map[uint64][]request // by node
 	testkit.Run(t, testkit.Scenario{
-		Kinds: []ringactor.Kind{accounts.With(ringactor.Partitions(3))}, For: faultTime, Chaos: testkit.Mixed, FailOnRealTimers: true,
+		Kinds: []ringactor.Kind{accounts.With(ringactor.Partitions(3))}, For: faultTime, Chaos: testkit.Mixed,
 		Serve: func(ctx context.Context, n *node.Node) error {
 			for me := n.Config().ID; len(todo[me]) > 0 && testkit.Sleep(ctx, 200*time.Millisecond) == nil; {
 				r := todo[me][0]

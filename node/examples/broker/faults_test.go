@@ -57,7 +57,6 @@ func TestBrokerUnderFaults(t *testing.T) {
 			},
 		}
 	})
-	s.FailOnRealTimers = true
 	testkit.Run(t, s)
 }
 

@@ -38,7 +38,7 @@ type cluster struct {
 }
 
 func runCluster(t *testing.T, partitions int, test func(*cluster)) {
-	testkit.Run(t, testkit.Scenario{For: time.Millisecond, FailOnRealTimers: true, Vary: func(_ *rand.Rand, s *testkit.Scenario) {
+	testkit.Run(t, testkit.Scenario{For: time.Millisecond, Vary: func(_ *rand.Rand, s *testkit.Scenario) {
 		c := &cluster{}
 		broker := eventlog.Broker{Disk: func(h topic.Host) eventlog.Disk { return c.Node(int(h.Node)).AppDisk() }}
 		s.Kinds = []ringactor.Kind{ringactor.Topics("*", func(r topic.Replica) *actor.Props {

@@ -76,7 +76,7 @@ func (u *user) lookBack(ctx context.Context, n *node.Node) error {
 func TestChatUnderFaults(t *testing.T) {
 	var users []*user
 	testkit.Run(t, testkit.Scenario{
-		Kinds: []ringactor.Kind{rooms.With(ringactor.Partitions(2))}, For: 20 * time.Second, Chaos: testkit.Mixed, FailOnRealTimers: true,
+		Kinds: []ringactor.Kind{rooms.With(ringactor.Partitions(2))}, For: 20 * time.Second, Chaos: testkit.Mixed,
 		OnReady: func(_ *testkit.World, n *testkit.Node) {
 			n.Go("talk", users[n.ID()-1].talk)
 			n.Go("listen", users[n.ID()-1].listen)

@@ -72,7 +72,7 @@ func (s *shopper) order(ctx context.Context, n *node.Node) {
 func TestCheckoutUnderFaults(t *testing.T) {
 	var shoppers []*shopper
 	testkit.Run(t, testkit.Scenario{
-		Kinds: backend(fake).kinds(), For: 15 * time.Second, Chaos: testkit.Mixed, FailOnRealTimers: true,
+		Kinds: backend(fake).kinds(), For: 15 * time.Second, Chaos: testkit.Mixed,
 		OnReady: func(_ *testkit.World, n *testkit.Node) { n.Go("shop", shoppers[n.ID()-1].shop) },
 		Setup: func(w *testkit.World) {
 			shoppers = []*shopper{{sku: "tea"}, {sku: "milk"}, {sku: "sugar"}}

@@ -68,7 +68,7 @@ func TestButtonsWorkAgainAfterALongCut(t *testing.T) {
 		return total
 	}
 	testkit.Run(t, testkit.Scenario{
-		For: time.Millisecond, FailOnRealTimers: true,
+		For:       time.Millisecond,
 		Kinds:     []ringactor.Kind{topiclog.Topics("*", files), customers},
 		Configure: func(_ int, cfg *node.Config) { cfg.Raft.Profile = "" },
 		Setup: func(w *testkit.World) {

@@ -56,7 +56,6 @@ func TestEventsUnderFaults(t *testing.T) {
 			},
 		}
 	})
-	s.FailOnRealTimers = true
 	testkit.Run(t, s)
 }
 
@@ -69,7 +68,7 @@ func TestEventsStayTextInATerminal(t *testing.T) {
 
 func TestConsumeNamesThePartitionsThatItLeavesOut(t *testing.T) {
 	testkit.Run(t, testkit.Scenario{
-		For: time.Millisecond, FailOnRealTimers: true,
+		For:       time.Millisecond,
 		Configure: func(_ int, cfg *node.Config) { cfg.Logs.Topics = "*" },
 		Setup: func(w *testkit.World) {
 			w.RunFor(15 * time.Second)

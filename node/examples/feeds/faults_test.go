@@ -21,7 +21,7 @@ func TestFeedsUnderFaults(t *testing.T) {
 	}
 	boards := map[int]map[string]shown{}
 	testkit.Run(t, testkit.Scenario{
-		Kinds: []ringactor.Kind{feeds}, Chaos: testkit.Thorough, Bubble: true, FailOnRealTimers: true,
+		Kinds: []ringactor.Kind{feeds}, Chaos: testkit.Thorough, Bubble: true,
 		OnStart: func(w *testkit.World, n *testkit.Node) {
 			latest := map[string]shown{}
 			boards[n.ID()] = latest

@@ -116,7 +116,7 @@ func TestMarketplaceUnderFaults(t *testing.T) {
 	var traders []*trader
 	testkit.Run(t, testkit.Scenario{
 		Kinds: []ringactor.Kind{users.With(ringactor.Partitions(2)), products.Kind, orders.With(ringactor.Partitions(2))},
-		For:   15 * time.Second, Chaos: testkit.Mixed, FailOnRealTimers: true,
+		For:   15 * time.Second, Chaos: testkit.Mixed,
 		Serve: func(ctx context.Context, n *node.Node) error { return traders[n.Config().ID-1].trade(ctx, n, traders) },
 		Setup: func(w *testkit.World) {
 			traders = nil

@@ -78,7 +78,7 @@ func TestOrdersUnderFaults(t *testing.T) {
 		kinds[i] = kinds[i].With(ringactor.Partitions(2))
 	}
 	testkit.Run(t, testkit.Scenario{
-		Kinds: kinds, For: faultTime, Chaos: testkit.Mixed, FailOnRealTimers: true,
+		Kinds: kinds, For: faultTime, Chaos: testkit.Mixed,
 		Serve: func(ctx context.Context, n *node.Node) error {
 			for me := n.Config().ID; len(todo[me]) > 0 && ctx.Err() == nil; {
 				r := todo[me][0]

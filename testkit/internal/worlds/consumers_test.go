@@ -39,6 +39,7 @@ func TestConsumers(t *testing.T) {
 		})
 	})
 	s.Nodes, s.For = 4, 20*time.Second
+	s.Chaos = testkit.Mixed
 	s.Chaos.Drain, s.Chaos.Leave = 20*time.Second, 30*time.Second
 	s.Configure = func(_ int, cfg *node.Config) { cfg.Raft.Profile = "" }
 	s.Serve = func(ctx context.Context, n *node.Node) error { return cw.produce(ctx, n) }

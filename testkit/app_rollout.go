@@ -1,0 +1,160 @@
+package testkit
+
+import (
+	"context"
+	"slices"
+	"time"
+)
+
+const (
+	// stopGrace is how long a node may drain before it is killed, as in Kubernetes by default.
+	stopGrace = 30 * time.Second
+	// rolloutPause lies between two nodes. It is long enough for an outage that has waited to begin.
+	rolloutPause = 200 * time.Millisecond
+)
+
+// The rounds end with the next version, because a rollback may rightly park the runs of that version, and refuse the
+// states that it has migrated.
+var rolloutRounds = []struct {
+	verb   string
+	isNext bool
+}{{"restarts with the next version", true}, {"is rolled back", false}, {"restarts with the next version again", true}}
+
+// appRollout deploys [App.Next] as people do. It drains a node, starts it again, and waits until it is ready before it goes
+// on. Outages hold it up, so it may go on after the other faults.
+type appRollout struct {
+	app *appRun
+	// steps has the nodes that are still to be replaced, beginning with the present one.
+	steps []rolloutStep
+	// isReplacing means that a node is between its drain and its readiness. No outage begins meanwhile.
+	isReplacing bool
+}
+
+type rolloutStep struct {
+	node   *Node
+	verb   string
+	isNext bool
+}
+
+// schedule begins the rollout when the first version has had a quarter of the scenario's time.
+func (r *appRollout) schedule() {
+	w := r.app.world
+	random, quarter := w.SeededRand("app/deployments"), w.scenario.For/4
+	for i, round := range rolloutRounds {
+		pace := time.Duration((0.2 + 0.6*random.Float64()) * float64(quarter) / float64(len(w.nodes)))
+		for place, n := range random.Perm(len(w.nodes)) {
+			step := rolloutStep{w.nodes[n], round.verb, round.isNext}
+			if w.scenario.noDrains {
+				w.After(time.Duration(i+1)*quarter+time.Duration(place)*pace, func() { r.crashInto(step) })
+			} else {
+				r.steps = append(r.steps, step)
+			}
+		}
+	}
+	if len(r.steps) > 0 {
+		w.After(quarter, r.proceed)
+	}
+}
+
+// await runs the world until all nodes have had their turns.
+func (r *appRollout) await() {
+	w := r.app.world
+	if len(r.steps) == 0 {
+		return
+	}
+	limit := time.Duration(len(r.steps)+1) * (stopGrace + recoversWithin)
+	isOver := w.RunUntil(func() bool { return len(r.steps) == 0 }, limit)
+	w.Require("the deployment ends", isOver || w.Stopped(), "%d restarts are left after %v", len(r.steps), limit)
+}
+
+// complete gives the next version to the nodes that lack it, once the app's work is done.
+func (r *appRollout) complete() {
+	a, w := r.app, r.app.world
+	outdated := slices.DeleteFunc(w.Nodes(), func(n *Node) bool { return a.runsNext[n] })
+	if len(outdated) == 0 {
+		return
+	}
+	a.awaitWork()
+	w.story.addEvent("all nodes now get the next version")
+	for _, n := range outdated {
+		if w.scenario.noDrains {
+			r.crashInto(rolloutStep{node: n, isNext: true})
+		} else if n.Up() {
+			r.steps = append(r.steps, rolloutStep{node: n, isNext: true})
+		}
+	}
+	r.proceed()
+	r.await()
+	a.awaitCluster()
+}
+
+// proceed replaces the next node, as soon as the cluster can do without it.
+func (r *appRollout) proceed() {
+	if len(r.steps) == 0 {
+		return
+	}
+	w, step := r.app.world, r.steps[0]
+	n := step.node
+	isAway := func(other *Node) bool { return other.Up() && (other.leaving || other.Paused()) }
+	canStop := func() bool {
+		return w.chaos.absent == nil && !slices.ContainsFunc(w.nodes, isAway) && (len(w.nodes) < 3 || w.chaos.canSpare(n))
+	}
+	r.when(canStop, func() {
+		r.isReplacing = true
+		r.app.arrivals.onDrain(len(r.steps))
+		r.install(step)
+		life := n.host.Life()
+		n.Leave(stopGrace)
+		r.when(func() bool { return !n.Up() || !n.leaving || n.host.Life() != life }, func() {
+			if !n.Up() || n.host.Life() == life { // otherwise a fault has restarted it meanwhile
+				n.Restart()
+			}
+			r.when(func() bool { return n.isReady() && AllSeeEachOther(w.View()) == nil }, r.finishStep)
+		})
+	})
+}
+
+func (r *appRollout) finishStep() {
+	r.isReplacing = false
+	r.steps = r.steps[1:]
+	r.app.world.After(rolloutPause, r.proceed)
+}
+
+// when calls then once a condition holds. If a fault of the test's own keeps it from that, it goes on after recoversWithin.
+func (r *appRollout) when(holds func() bool, then func()) {
+	w := r.app.world
+	until := w.Now() + recoversWithin
+	var poll func()
+	poll = func() {
+		if holds() || w.Now() >= until && w.chaos.absent == nil {
+			then()
+		} else {
+			w.After(50*time.Millisecond, poll)
+		}
+	}
+	poll()
+}
+
+// install decides the version with which a node starts next time.
+func (r *appRollout) install(step rolloutStep) {
+	w := r.app.world
+	if step.verb != "" {
+		w.story.addEvent("node %d %s", step.node.ID(), step.verb)
+	}
+	r.app.runsNext[step.node] = step.isNext
+	w.Record(Event{Kind: "deploy", Node: step.node.ID()})
+}
+
+// crashInto is a step of a saved plan that has no drains.
+func (r *appRollout) crashInto(step rolloutStep) {
+	r.install(step)
+	if step.node.Up() {
+		step.node.Restart()
+	}
+}
+
+func (n *Node) isReady() bool {
+	ended, cancel := context.WithCancel(context.Background())
+	cancel()
+	return n.hasJoined() && n.running.WaitReady(ended) == nil
+}
