@@ -1504,8 +1504,10 @@ type Status struct {
 	// The logs are still being searched for the records of the transactions that were lost then.
 	IsSearching bool `protobuf:"varint,6,opt,name=is_searching,json=isSearching,proto3" json:"is_searching,omitempty"`
 	// The number of losses that wait for a decision, and the topics of the first hundred.
-	Losses        uint64   `protobuf:"varint,7,opt,name=losses,proto3" json:"losses,omitempty"`
-	LostTopics    []string `protobuf:"bytes,8,rep,name=lost_topics,json=lostTopics,proto3" json:"lost_topics,omitempty"`
+	Losses     uint64   `protobuf:"varint,7,opt,name=losses,proto3" json:"losses,omitempty"`
+	LostTopics []string `protobuf:"bytes,8,rep,name=lost_topics,json=lostTopics,proto3" json:"lost_topics,omitempty"`
+	// While the search runs: no record from before this time can be lost. Older versions leave it at 0.
+	SearchSinceMs int64 `protobuf:"varint,9,opt,name=search_since_ms,json=searchSinceMs,proto3" json:"search_since_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1594,6 +1596,13 @@ func (x *Status) GetLostTopics() []string {
 		return x.LostTopics
 	}
 	return nil
+}
+
+func (x *Status) GetSearchSinceMs() int64 {
+	if x != nil {
+		return x.SearchSinceMs
+	}
+	return 0
 }
 
 // Loss says that a topic has records of lost transactions with numbers from first up to end.
@@ -1973,7 +1982,7 @@ const file_internal_ledger_ledger_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x16\n" +
 	"\x06forget\x18\x03 \x01(\bR\x06forget\"\v\n" +
-	"\tGetStatus\"\xf7\x01\n" +
+	"\tGetStatus\"\x9f\x02\n" +
 	"\x06Status\x12\x15\n" +
 	"\x06now_ms\x18\x01 \x01(\x03R\x05nowMs\x12\x10\n" +
 	"\x03ids\x18\x02 \x01(\x04R\x03ids\x12\x12\n" +
@@ -1984,7 +1993,8 @@ const file_internal_ledger_ledger_proto_rawDesc = "" +
 	"\fis_searching\x18\x06 \x01(\bR\visSearching\x12\x16\n" +
 	"\x06losses\x18\a \x01(\x04R\x06losses\x12\x1f\n" +
 	"\vlost_topics\x18\b \x03(\tR\n" +
-	"lostTopics\"\x94\x01\n" +
+	"lostTopics\x12&\n" +
+	"\x0fsearch_since_ms\x18\t \x01(\x03R\rsearchSinceMs\"\x94\x01\n" +
 	"\x04Loss\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x14\n" +
 	"\x05first\x18\x02 \x01(\x04R\x05first\x12\x10\n" +

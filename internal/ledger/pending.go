@@ -12,6 +12,11 @@ type Pending struct {
 
 // MayHaveLost reports whether a topic can have records of lost transactions on which nobody has decided.
 func (p *Pending) MayHaveLost(topic string) bool {
+	return p.Status.GetIsSearching() || p.MayHaveReported(topic)
+}
+
+// MayHaveReported reports whether such records of a topic may have been found already.
+func (p *Pending) MayHaveReported(topic string) bool {
 	topics := p.Status.GetLostTopics()
-	return p.Status.GetIsSearching() || slices.Contains(topics, topic) || len(topics) >= StatusItems
+	return slices.Contains(topics, topic) || len(topics) >= StatusItems
 }

@@ -1,7 +1,6 @@
 package topiclog
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -42,6 +41,8 @@ type logBounds struct {
 	firsts []ledger.Run
 	// The leader knows nothing about the offsets from unknownFrom up to unknownTo.
 	unknownFrom, unknownTo uint64
+	// seenAt is when this node got the description.
+	seenAt time.Duration
 }
 
 func (b *logBounds) cursorAt(offset uint64) Cursor {
@@ -65,6 +66,7 @@ func (c *Client) describeUndecided(ctx context.Context, n dispatch.Name) (*logBo
 			b.end = end
 		}
 	}
+	b.seenAt = c.node.Env.Boot()
 	u := answer.Undecided
 	if u == nil && call.route.HasRecords() { // its leader runs the previous release
 		u = &logpb.Undecided{UnknownTo: b.end.Offset}
@@ -84,9 +86,11 @@ type stableEnds struct {
 	// mu guards the fields below. It is never held while something blocks.
 	mu   sync.Mutex
 	open map[uint64]bool
-	// pending is nil until the ledger has answered, and stays so if it has failed to.
-	pending  *ledger.Pending
-	hasAsked bool
+	// pending answers a question from askedAt. It is nil before the first answer.
+	pending *ledger.Pending
+	askedAt time.Duration
+	// isSilent means that the ledger has failed to answer, so the request doesn't wait for it again.
+	isSilent bool
 }
 
 // StableEnds implements [kafkabatch.Logs].
@@ -130,7 +134,11 @@ func (s *stableEnds) firstListed(ctx context.Context, b *logBounds) (uint64, err
 		if r.Fate == ledger.Open {
 			s.open[r.Number] = true
 		}
-		if r.IsUndecided() {
+		switch {
+		case r.Fate == ledger.Lost && r.From < b.start.Offset: // the retention has removed that record, but perhaps not all of them
+			b.unknownFrom = b.start.Offset
+			b.unknownTo = b.end.Offset
+		case r.IsUndecided():
 			stable = min(stable, r.From)
 		}
 	}
@@ -144,10 +152,17 @@ func (s *stableEnds) firstUnlisted(ctx context.Context, b *logBounds, to uint64)
 	if checked.to >= to {
 		return to, nil
 	}
-	pending := s.askPending(ctx)
+	pending := s.askPending(ctx, b.seenAt)
 	knowsAll := pending != nil && !pending.MayHaveLost(b.name.Topic)
-	if knowsAll && len(pending.Open[b.name.Topic]) == 0 {
+	switch isQuiet := pending != nil && len(pending.Open[b.name.Topic]) == 0; {
+	case isQuiet && knowsAll:
 		return to, nil
+	case isQuiet && !pending.MayHaveReported(b.name.Topic): // we read only what the ledger's search is about to read
+		at, err := s.Seek(ctx, b.name.Topic, b.name.Partition, time.UnixMilli(pending.Status.SearchSinceMs))
+		if err != nil {
+			return to, err
+		}
+		checked.to = max(checked.to, at.Offset)
 	}
 	first := to
 	err := s.scanRuns(ctx, b.name, b.cursorAt(checked.to), b.cursorAt(to), func(runs []ledger.Run, next Cursor) bool {
@@ -162,20 +177,26 @@ func (s *stableEnds) firstUnlisted(ctx context.Context, b *logBounds, to uint64)
 	return first, err
 }
 
-// askPending returns nil if the ledger doesn't answer. A transaction that begins after the answer is younger than the request,
-// so the request needn't see it.
-func (s *stableEnds) askPending(ctx context.Context) *ledger.Pending {
+// askPending returns an answer to a question that was asked after a time, or nil if the ledger doesn't answer. An older one
+// could lack a transaction whose records the log had at that time.
+func (s *stableEnds) askPending(ctx context.Context, after time.Duration) *ledger.Pending {
 	s.mu.Lock()
-	pending, hasAsked := s.pending, s.hasAsked
+	pending, askedAt, isSilent := s.pending, s.askedAt, s.isSilent
 	s.mu.Unlock()
-	if hasAsked {
+	switch {
+	case pending != nil && askedAt > after:
 		return pending
+	case isSilent:
+		return nil
 	}
-	pending, _ = s.ledger.Within(pendingTimeout).Pending(ctx) // the caller reads the log instead
+	askedAt = s.node.Env.Boot()
+	pending, err := s.ledger.Within(pendingTimeout).Pending(ctx)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.pending, s.hasAsked = cmp.Or(pending, s.pending), true
-	return s.pending
+	s.pending = pending
+	s.askedAt = askedAt
+	s.isSilent = err != nil
+	return pending
 }
 
 // FirstOffsets implements [kafkabatch.Logs].

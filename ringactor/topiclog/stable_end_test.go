@@ -32,6 +32,22 @@ func TestStableEndNeedsNoClock(t *testing.T) {
 	})
 }
 
+func TestStableEndGoesOnOnceLostRecordsAreGone(t *testing.T) {
+	simulate(t, testkit.Scenario{}, func(c *cluster) {
+		c.create("orders", withRecords("true"))
+		c.putLost("orders", "lost=1")
+		afterFirst := c.put(c.Node(1), "plain=1")
+		c.putLost("orders", "lost=2")
+		afterSecond := c.put(c.Node(1), "plain=2")
+		c.put(c.Node(1), "plain=3")
+		c.expectStableEnd(0)
+		c.trimThrough(afterFirst)
+		c.expectStableEnd(2)
+		c.trimThrough(afterSecond)
+		c.expectStableEnd(5)
+	})
+}
+
 // The transaction has 20 MiB, so each replica has saved its table a few times.
 func TestStableEndIsFoundWithoutReadingTheLog(t *testing.T) {
 	await.Medium(t)

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	revealWarning = `Lost records that had been aborted, or were still open, become visible too.`
+	revealWarning  = `Lost records that had been aborted, or were still open, become visible too.`
 	discardWarning = `Lost records that had been committed stay hidden too, so their producer must
 write them again. A processor does that after a restore, but after a repair only
 if you move its offsets back.`

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -98,9 +97,7 @@ func (p *produceRequest) join(topic string) error {
 	case tx.err != nil && (tx.refusedTopic == "" || tx.refusedTopic == topic):
 		return tx.err
 	}
-	// A batch that has queued in the socket for longer is recognized by its sequence (repeats.go).
-	waited := func() time.Duration { return p.Now() - p.Began }
-	ctx, cancel := context.WithTimeout(ledger.WithWait(p.Awake, waited), p.timeout)
+	ctx, cancel := context.WithTimeout(p.WithArrival(p.Awake), p.timeout)
 	defer cancel()
 	others := slices.DeleteFunc(tx.ahead, func(name string) bool { return name == topic || !p.mayJoin(name) })
 	tx.ahead = nil

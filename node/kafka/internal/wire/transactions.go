@@ -71,9 +71,14 @@ func (c *Conn) noteArrival(since time.Time) {
 	}
 }
 
-// ForLedger returns the context for a request that changes a transaction. It tells the ledger's client how old the request may be.
+// WithArrival tells the ledger's client how old the request may be.
+func (c *Call) WithArrival(ctx context.Context) context.Context {
+	return ledger.WithWait(ctx, func() time.Duration { return time.Since(c.arrivedAt) })
+}
+
+// ForLedger returns the context for a request that changes a transaction.
 func (c *Call) ForLedger(timeout time.Duration) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(ledger.WithWait(c.Ctx, func() time.Duration { return time.Since(c.arrivedAt) }), timeout)
+	return context.WithTimeout(c.WithArrival(c.Ctx), timeout)
 }
 
 // FromLedger is [errcode.FromLedger] for this request. It logs a limit that was reached, because most answers have no room for a text.

@@ -66,6 +66,7 @@ func (b book) status() *ledger.Status {
 	s := &ledger.Status{
 		NowMs: b.now(), Ids: uint64(accountItems.Len(b.turn)), Open: uint64(openItems.Len(b.turn)),
 		WentBackMs: b.WentBackMs, IsSearching: b.SearchSinceMs != 0, Losses: uint64(lossItems.Len(b.turn)),
+		SearchSinceMs: b.SearchSinceMs,
 	}
 	seen := 0
 	for _, id := range openItems.From(b.turn, b.era().First) {
