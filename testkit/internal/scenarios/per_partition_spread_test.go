@@ -40,7 +40,7 @@ func TestScenarioPerPartitionFollowsWeights(t *testing.T) {
 	})
 }
 
-// The other kind's name sorts first, so its replicas reach the new node first. They must not count as its share.
+// The other kind's name sorts first, so its replicas may reach the new node first. They must not count as its share.
 func TestScenarioPerPartitionAfterAJoinBesideAnotherKind(t *testing.T) {
 	s := &partitionRuns{}
 	kind := ringactor.PerPartition("feed", 12, s.props())
