@@ -146,6 +146,7 @@ func install(as *actor.ActorSystem, s *System) *System {
 		WithSlog(as.Logger())(s)
 	}
 	as.Extensions.Register(s)
+	sortDeadLetters(as)
 	return s
 }
 

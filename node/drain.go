@@ -30,7 +30,7 @@ import (
 // Drain tells the root actor to stop the node in an orderly way:
 //
 //  1. /readyz reports the node as draining. The admin API refuses new requests and finishes the running ones, and Kafka's clients are sent to other nodes.
-//     Ordinary actors and singletons have two seconds to finish, and are handed over.
+//     Ordinary actors and singletons stop, and their successors get the messages that they haven't begun.
 //  2. Other replicas take over the leadership of every Raft group that this node leads. Its running activities
 //     have until five seconds before Timeout to finish. Its consumers finish their calls and store their
 //     cursors by then too. After that, new requests of this node to kinds are refused, and open ones have five seconds.
@@ -44,7 +44,8 @@ import (
 // Each step has a time limit, after which the next one starts. [Node.Shutdown] sends Drain and waits. Actors must not block, so they
 // send it themselves.
 type Drain struct {
-	// Timeout is the time within which the node should have stopped. Default 30 s.
+	// Timeout is the time within which the node should have stopped. The default is 30 s, plus the longest
+	// [ringactor.StopTimeout] that a kind of the node has set.
 	Timeout time.Duration
 }
 
@@ -104,7 +105,11 @@ func (d *drainer) begin(ctx actor.Context, timeout time.Duration) {
 	}
 	d.root.draining = true
 	d.root.backlog().BeginStop()
-	timeout = cmp.Or(timeout, defaultDrainTimeout)
+	var longestStop time.Duration
+	for _, k := range d.root.node.opts.kinds {
+		longestStop = max(longestStop, k.StopTimeout())
+	}
+	timeout = cmp.Or(timeout, defaultDrainTimeout+longestStop)
 	d.attemptsUntil = actors.EnvOf(ctx).Boot() + timeout - min(drainReserve, timeout/2)
 	d.handOverUntil = actors.EnvOf(ctx).Boot() + timeout - stopReserve
 	d.root.publish(func(f *nodeState) { f.draining = true })
@@ -130,7 +135,8 @@ func (d *drainer) finishRequests(ctx actor.Context) {
 		d.finishAttempts(ctx)
 		return
 	}
-	actors.Ask(ctx, d.root.node.managerPID(), &router.Drain{}, routerTimeout, func(any, error) {
+	left := max(d.attemptsUntil-actors.EnvOf(ctx).Boot(), routerTimeout)
+	actors.Ask(ctx, d.root.node.managerPID(), &router.Drain{}, left, func(any, error) {
 		d.finishAttempts(ctx)
 	})
 }

@@ -152,6 +152,31 @@ func TestWatchOutlivesAReconnect(t *testing.T) {
 	}
 }
 
+// Only one of the two nodes gives the other up, as when the other was frozen and has missed the verdict.
+func TestWatchesEndOnBothSides(t *testing.T) {
+	w, a, b := pair(t)
+	room, session := a.collect("room"), b.collect("session")
+	watchFrom(a, room, b.at("session"))
+	watchFrom(b, session, a.at("room"))
+	w.runFor(time.Second)
+	a.Root.Send(a.remote.manager, &actors.PeerLiveness{NodeID: 2, Address: "b:1", DeadGeneration: 1})
+	w.runFor(10 * time.Second)
+	wantTerminated(t, room, b.at("session"), actor.TerminatedReason_AddressTerminated)
+	wantTerminated(t, session, a.at("room"), actor.TerminatedReason_AddressTerminated)
+
+	a.Root.Send(a.remote.manager, &actors.PeerLiveness{NodeID: 2, Address: "b:1", Alive: true})
+	watchFrom(b, session, a.at("room"))
+	w.runFor(time.Second)
+	w.breakConns(b, a, transport.KindMain)
+	w.runFor(10 * time.Second)
+	if got := session.Take(); len(got) != 0 {
+		t.Fatalf("a new watch of the same actor has ended: %v", got)
+	}
+	a.Root.Stop(room.pid)
+	w.runFor(time.Second)
+	wantTerminated(t, session, a.at("room"), actor.TerminatedReason_Stopped)
+}
+
 // A peer that was given up and is back repeats its watches as soon as its own connection is open. The answer must not be refused.
 func TestAnswerToARepeatedWatchIsNotRefused(t *testing.T) {
 	w, a, b := pair(t)

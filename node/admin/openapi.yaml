@@ -855,7 +855,7 @@ paths:
         '504': {$ref: '#/components/responses/Error'}
     patch:
       operationId: updateKind
-      summary: Change the replication factor of a kind, whether its partitions split by themselves, or which types it accepts.
+      summary: Change the replicas or the partitions of a kind, whether it splits by itself, or which types it accepts.
       requestBody:
         description: At least one of the settings.
         required: true
@@ -4332,6 +4332,7 @@ components:
           - ledger_searching
           - readers_held_back
           - topic_minimum_low
+          - actor_blocked
         nodes:
           items: {$ref: '#/components/schemas/NodeID'}
           type: array
@@ -4799,6 +4800,7 @@ components:
         replication_factor: {type: integer, minimum: 1}
         auto_split: {type: boolean, description: '`auto_split` says whether the partitions of a durable kind split when they are large or busy.'}
         accept_types: {type: boolean, description: '`accept_types` lets the running nodes whose types conflict serve the kind. Stored values that don''t fit their types then read as zero, or can''t be read.'}
+        partitions: {type: integer, minimum: 1, description: '`partitions` resizes a kind of ordinary actors that has the option Resizable. It can''t be combined with the others.'}
       additionalProperties: false
       type: object
       description: KindUpdate has the settings of a kind that can be changed. Those that are zero stay.

@@ -109,6 +109,8 @@ type KindUpdate struct {
 	// AcceptTypes lets the running nodes whose types conflict serve the kind. Stored values that don't fit their types
 	// then read as zero, or can't be read.
 	AcceptTypes bool `json:"accept_types,omitempty"`
+	// Partitions resizes a kind of ordinary actors that has the option Resizable. It can't be combined with the others.
+	Partitions uint32 `json:"partitions,omitempty" jsonschema:"minimum=1"`
 }
 
 // KindSplit says which partitions split. Without a field their number doubles, which is refused

@@ -78,6 +78,7 @@ const (
 	CauseLedgerSearching    Cause = "ledger_searching"     // 81: the logs are being searched for lost transactions
 	CauseReadersHeldBack    Cause = "readers_held_back"    // 82: a transaction of logs has been open for five minutes
 	CauseTopicMinimumLow    Cause = "topic_minimum_low"    // 83: a minority of a topic's copies can acknowledge writes
+	CauseActorBlocked       Cause = "actor_blocked"        // 84: an ordinary actor doesn't return from a message, or doesn't stop
 
 	// End of what is generated.
 )

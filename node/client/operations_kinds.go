@@ -49,7 +49,7 @@ func (operations) UpdateKind() (op operation.Of[*KindUpdate, *KindStatus]) {
 		Route:      "PATCH /v1/kinds/{name}",
 		Needs:      operation.Admin,
 		Destroys:   true,
-		Summary:    "Change the replication factor of a kind, whether its partitions split by themselves, or which types it accepts.",
+		Summary:    "Change the replicas or the partitions of a kind, whether it splits by itself, or which types it accepts.",
 		Parameters: []parameter{nameParam},
 		Body:       "At least one of the settings.",
 		Answer:     "The kind.",

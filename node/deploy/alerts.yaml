@@ -643,6 +643,15 @@ groups:
           description: While other replicas are away, the loss of one disk can cost acknowledged writes.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivventopicminimumlow
 
+      - alert: RivvenOrdinaryActorBlocked
+        expr: max by (job) (rivven_health_findings{cause="actor_blocked"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: An ordinary actor doesn't return from a message, or doesn't stop
+          description: The messages to its keys wait, and are dropped once its mailbox is full.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenordinaryactorblocked
+
       # End of what is generated.
 
       - alert: RivvenPartitionsStuck

@@ -40,6 +40,10 @@ func TestMain(m *testing.M) {
 	if services := os.Getenv(ordersEnvironment); services != "" {
 		os.Exit(runOrders(services))
 	}
+	if orders := os.Getenv(metersEnvironment); orders != "" {
+		runMeters(orders)
+		return
+	}
 	if partitions := os.Getenv(feedsEnvironment); partitions != "" {
 		runFeeds(partitions)
 		return

@@ -16,6 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/leader"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
 
 // Config is the configuration of the server of a partition.
@@ -53,7 +54,7 @@ func Props(cfg Config) *actor.Props {
 }
 
 // WireTypes returns the messages that a server accepts from other nodes.
-func WireTypes() []proto.Message { return []proto.Message{&Requests{}} }
+func WireTypes() []proto.Message { return []proto.Message{&Requests{}, &protocol.Inherit{}} }
 
 // Replica holds the state that this node's replica of a partition has applied. The server of the
 // partition reads it. Safe for concurrent use.

@@ -14,6 +14,7 @@
 //	SetConfig, Txn                                                      configuration keys
 //	BeginEpoch, RaiseTokens, IssueToken                                 the counter of tokens
 //	RecordOwner                                                         who runs the actor of a partition
+//	ResizeKind                                                          how many partitions a kind of ordinary actors has
 //	UseTransactions                                                     the ledger of the transactions of logs
 //	GrantLease, RevokeLease, StartKeeper, KeepLeases                    leases
 //	AcquireLock, ReleaseLock                                            locks, semaphores and elections

@@ -113,7 +113,7 @@ func (s *draft) loadKindPartition(p *KindPartition) error {
 	if k == nil || p.Partition >= k.Modulus(p) || p.Modulus != 0 && k.Type != KindDurable {
 		return refuse(ReasonInvalid, "partition %s/%d does not belong to its kind", p.Kind, p.Partition)
 	}
-	if p.Version == 0 || p.SettledVersion > p.Version || p.SettledVersion == 0 && p.Version > 1 {
+	if p.Version == 0 || p.SettledVersion > p.Version || p.SettledVersion == 0 && p.Version > 1 && k.ResizedAt == 0 {
 		return refuse(ReasonInvalid, "partition %s/%d has version %d and settled version %d", p.Kind, p.Partition, p.Version, p.SettledVersion)
 	}
 	if err := cmp.Or(checkText("reason", p.Reason, false), checkText("reason", p.SplitReason, false)); err != nil {

@@ -872,7 +872,7 @@ type Kind struct {
 	// Log index of the creation. A kind that is created again with the same name has another id, and other groups.
 	Id   uint64   `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
 	Type KindType `protobuf:"varint,3,opt,name=type,proto3,enum=rivven.metadata.v1.KindType" json:"type,omitempty"`
-	// How many it was created with. Splits add further ones.
+	// How many it was created with, or resized to. Splits add further ones.
 	Partitions        uint32 `protobuf:"varint,4,opt,name=partitions,proto3" json:"partitions,omitempty"`
 	ReplicationFactor uint32 `protobuf:"varint,5,opt,name=replication_factor,json=replicationFactor,proto3" json:"replication_factor,omitempty"`
 	// The controller splits the partitions that are large or busy.
@@ -887,6 +887,9 @@ type Kind struct {
 	AcceptedTypes []byte `protobuf:"bytes,10,opt,name=accepted_types,json=acceptedTypes,proto3" json:"accepted_types,omitempty"`
 	// The log index at which they have changed last, or 0.
 	TypesRevision uint64 `protobuf:"varint,11,opt,name=types_revision,json=typesRevision,proto3" json:"types_revision,omitempty"`
+	// Feature level 13. The log index of the last ResizeKind, or 0, and the owners before it by their partitions.
+	ResizedAt     uint64         `protobuf:"varint,12,opt,name=resized_at,json=resizedAt,proto3" json:"resized_at,omitempty"`
+	FormerOwners  []*FormerOwner `protobuf:"bytes,13,rep,name=former_owners,json=formerOwners,proto3" json:"former_owners,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -998,6 +1001,73 @@ func (x *Kind) GetTypesRevision() uint64 {
 	return 0
 }
 
+func (x *Kind) GetResizedAt() uint64 {
+	if x != nil {
+		return x.ResizedAt
+	}
+	return 0
+}
+
+func (x *Kind) GetFormerOwners() []*FormerOwner {
+	if x != nil {
+		return x.FormerOwners
+	}
+	return nil
+}
+
+type FormerOwner struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	NodeId uint64                 `protobuf:"varint,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	// The id in the name of its group.
+	GroupId       uint64 `protobuf:"varint,2,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FormerOwner) Reset() {
+	*x = FormerOwner{}
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FormerOwner) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FormerOwner) ProtoMessage() {}
+
+func (x *FormerOwner) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FormerOwner.ProtoReflect.Descriptor instead.
+func (*FormerOwner) Descriptor() ([]byte, []int) {
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *FormerOwner) GetNodeId() uint64 {
+	if x != nil {
+		return x.NodeId
+	}
+	return 0
+}
+
+func (x *FormerOwner) GetGroupId() uint64 {
+	if x != nil {
+		return x.GroupId
+	}
+	return 0
+}
+
 // KindPartition says which replicas a partition of a kind should have. Which it has, and which one leads, only its Raft group knows.
 type KindPartition struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -1029,15 +1099,22 @@ type KindPartition struct {
 	// Groups of this partition with a lower id belonged to splits that were cancelled.
 	LowestGroupId uint64 `protobuf:"varint,13,opt,name=lowest_group_id,json=lowestGroupId,proto3" json:"lowest_group_id,omitempty"`
 	// Feature level 12. The node that has last started the partition's actor, and that actor's fencing token. See RecordOwner.
-	Owner         uint64 `protobuf:"varint,14,opt,name=owner,proto3" json:"owner,omitempty"`
-	OwnerToken    uint64 `protobuf:"varint,15,opt,name=owner_token,json=ownerToken,proto3" json:"owner_token,omitempty"`
+	Owner      uint64 `protobuf:"varint,14,opt,name=owner,proto3" json:"owner,omitempty"`
+	OwnerToken uint64 `protobuf:"varint,15,opt,name=owner_token,json=ownerToken,proto3" json:"owner_token,omitempty"`
+	// Feature level 13. The node that has messages for the partition's next leader, or 0, and the token that it had.
+	HandoverNode  uint64 `protobuf:"varint,16,opt,name=handover_node,json=handoverNode,proto3" json:"handover_node,omitempty"`
+	HandoverToken uint64 `protobuf:"varint,17,opt,name=handover_token,json=handoverToken,proto3" json:"handover_token,omitempty"`
+	// The kind's former owners may have messages for the partition.
+	Inherits bool `protobuf:"varint,18,opt,name=inherits,proto3" json:"inherits,omitempty"`
+	// The owner's program stores and fences by key.
+	Resizable     bool `protobuf:"varint,19,opt,name=resizable,proto3" json:"resizable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *KindPartition) Reset() {
 	*x = KindPartition{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[5]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1049,7 +1126,7 @@ func (x *KindPartition) String() string {
 func (*KindPartition) ProtoMessage() {}
 
 func (x *KindPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[5]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1062,7 +1139,7 @@ func (x *KindPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindPartition.ProtoReflect.Descriptor instead.
 func (*KindPartition) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{5}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *KindPartition) GetKind() string {
@@ -1170,6 +1247,34 @@ func (x *KindPartition) GetOwnerToken() uint64 {
 	return 0
 }
 
+func (x *KindPartition) GetHandoverNode() uint64 {
+	if x != nil {
+		return x.HandoverNode
+	}
+	return 0
+}
+
+func (x *KindPartition) GetHandoverToken() uint64 {
+	if x != nil {
+		return x.HandoverToken
+	}
+	return 0
+}
+
+func (x *KindPartition) GetInherits() bool {
+	if x != nil {
+		return x.Inherits
+	}
+	return false
+}
+
+func (x *KindPartition) GetResizable() bool {
+	if x != nil {
+		return x.Resizable
+	}
+	return false
+}
+
 type KindReplica struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	NodeId uint64                 `protobuf:"varint,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
@@ -1181,7 +1286,7 @@ type KindReplica struct {
 
 func (x *KindReplica) Reset() {
 	*x = KindReplica{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[6]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1193,7 +1298,7 @@ func (x *KindReplica) String() string {
 func (*KindReplica) ProtoMessage() {}
 
 func (x *KindReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[6]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1206,7 +1311,7 @@ func (x *KindReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindReplica.ProtoReflect.Descriptor instead.
 func (*KindReplica) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{6}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *KindReplica) GetNodeId() uint64 {
@@ -1237,7 +1342,7 @@ type ConfigEntry struct {
 
 func (x *ConfigEntry) Reset() {
 	*x = ConfigEntry{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[7]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1249,7 +1354,7 @@ func (x *ConfigEntry) String() string {
 func (*ConfigEntry) ProtoMessage() {}
 
 func (x *ConfigEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[7]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1262,7 +1367,7 @@ func (x *ConfigEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigEntry.ProtoReflect.Descriptor instead.
 func (*ConfigEntry) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{7}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ConfigEntry) GetKey() string {
@@ -1305,7 +1410,7 @@ type RegisterNode struct {
 
 func (x *RegisterNode) Reset() {
 	*x = RegisterNode{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[8]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1317,7 +1422,7 @@ func (x *RegisterNode) String() string {
 func (*RegisterNode) ProtoMessage() {}
 
 func (x *RegisterNode) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[8]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1330,7 +1435,7 @@ func (x *RegisterNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterNode.ProtoReflect.Descriptor instead.
 func (*RegisterNode) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{8}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RegisterNode) GetNode() *Node {
@@ -1367,7 +1472,7 @@ type UpdateNode struct {
 
 func (x *UpdateNode) Reset() {
 	*x = UpdateNode{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[9]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1379,7 +1484,7 @@ func (x *UpdateNode) String() string {
 func (*UpdateNode) ProtoMessage() {}
 
 func (x *UpdateNode) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[9]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1392,7 +1497,7 @@ func (x *UpdateNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNode.ProtoReflect.Descriptor instead.
 func (*UpdateNode) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{9}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *UpdateNode) GetNodeId() uint64 {
@@ -1482,7 +1587,7 @@ type KindNames struct {
 
 func (x *KindNames) Reset() {
 	*x = KindNames{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[10]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1494,7 +1599,7 @@ func (x *KindNames) String() string {
 func (*KindNames) ProtoMessage() {}
 
 func (x *KindNames) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[10]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1507,7 +1612,7 @@ func (x *KindNames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindNames.ProtoReflect.Descriptor instead.
 func (*KindNames) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{10}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *KindNames) GetNames() []string {
@@ -1528,7 +1633,7 @@ type DeregisterNode struct {
 
 func (x *DeregisterNode) Reset() {
 	*x = DeregisterNode{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[11]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1540,7 +1645,7 @@ func (x *DeregisterNode) String() string {
 func (*DeregisterNode) ProtoMessage() {}
 
 func (x *DeregisterNode) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[11]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1553,7 +1658,7 @@ func (x *DeregisterNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeregisterNode.ProtoReflect.Descriptor instead.
 func (*DeregisterNode) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{11}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *DeregisterNode) GetNodeId() uint64 {
@@ -1581,7 +1686,7 @@ type Assignment struct {
 
 func (x *Assignment) Reset() {
 	*x = Assignment{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[12]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1593,7 +1698,7 @@ func (x *Assignment) String() string {
 func (*Assignment) ProtoMessage() {}
 
 func (x *Assignment) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[12]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1606,7 +1711,7 @@ func (x *Assignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignment.ProtoReflect.Descriptor instead.
 func (*Assignment) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{12}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Assignment) GetPartition() uint32 {
@@ -1657,7 +1762,7 @@ type CreateTopic struct {
 
 func (x *CreateTopic) Reset() {
 	*x = CreateTopic{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[13]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1669,7 +1774,7 @@ func (x *CreateTopic) String() string {
 func (*CreateTopic) ProtoMessage() {}
 
 func (x *CreateTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[13]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1682,7 +1787,7 @@ func (x *CreateTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTopic.ProtoReflect.Descriptor instead.
 func (*CreateTopic) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{13}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *CreateTopic) GetName() string {
@@ -1781,7 +1886,7 @@ type DeleteTopic struct {
 
 func (x *DeleteTopic) Reset() {
 	*x = DeleteTopic{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[14]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1793,7 +1898,7 @@ func (x *DeleteTopic) String() string {
 func (*DeleteTopic) ProtoMessage() {}
 
 func (x *DeleteTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[14]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1806,7 +1911,7 @@ func (x *DeleteTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTopic.ProtoReflect.Descriptor instead.
 func (*DeleteTopic) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{14}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DeleteTopic) GetName() string {
@@ -1845,7 +1950,7 @@ type UpdateTopicConfig struct {
 
 func (x *UpdateTopicConfig) Reset() {
 	*x = UpdateTopicConfig{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[15]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1857,7 +1962,7 @@ func (x *UpdateTopicConfig) String() string {
 func (*UpdateTopicConfig) ProtoMessage() {}
 
 func (x *UpdateTopicConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[15]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1870,7 +1975,7 @@ func (x *UpdateTopicConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateTopicConfig.ProtoReflect.Descriptor instead.
 func (*UpdateTopicConfig) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{15}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *UpdateTopicConfig) GetName() string {
@@ -1949,7 +2054,7 @@ type AddPartitions struct {
 
 func (x *AddPartitions) Reset() {
 	*x = AddPartitions{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[16]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1961,7 +2066,7 @@ func (x *AddPartitions) String() string {
 func (*AddPartitions) ProtoMessage() {}
 
 func (x *AddPartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[16]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1974,7 +2079,7 @@ func (x *AddPartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddPartitions.ProtoReflect.Descriptor instead.
 func (*AddPartitions) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{16}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *AddPartitions) GetName() string {
@@ -2008,7 +2113,7 @@ type NodeGeneration struct {
 
 func (x *NodeGeneration) Reset() {
 	*x = NodeGeneration{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[17]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2020,7 +2125,7 @@ func (x *NodeGeneration) String() string {
 func (*NodeGeneration) ProtoMessage() {}
 
 func (x *NodeGeneration) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[17]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2033,7 +2138,7 @@ func (x *NodeGeneration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeGeneration.ProtoReflect.Descriptor instead.
 func (*NodeGeneration) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{17}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *NodeGeneration) GetNodeId() uint64 {
@@ -2069,7 +2174,7 @@ type UpdatePartitionLeader struct {
 
 func (x *UpdatePartitionLeader) Reset() {
 	*x = UpdatePartitionLeader{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[18]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2081,7 +2186,7 @@ func (x *UpdatePartitionLeader) String() string {
 func (*UpdatePartitionLeader) ProtoMessage() {}
 
 func (x *UpdatePartitionLeader) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[18]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2094,7 +2199,7 @@ func (x *UpdatePartitionLeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdatePartitionLeader.ProtoReflect.Descriptor instead.
 func (*UpdatePartitionLeader) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{18}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *UpdatePartitionLeader) GetTopic() string {
@@ -2161,7 +2266,7 @@ type UpdatePartitionISR struct {
 
 func (x *UpdatePartitionISR) Reset() {
 	*x = UpdatePartitionISR{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[19]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2173,7 +2278,7 @@ func (x *UpdatePartitionISR) String() string {
 func (*UpdatePartitionISR) ProtoMessage() {}
 
 func (x *UpdatePartitionISR) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[19]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2186,7 +2291,7 @@ func (x *UpdatePartitionISR) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdatePartitionISR.ProtoReflect.Descriptor instead.
 func (*UpdatePartitionISR) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{19}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *UpdatePartitionISR) GetTopic() string {
@@ -2246,7 +2351,7 @@ type ReassignPartition struct {
 
 func (x *ReassignPartition) Reset() {
 	*x = ReassignPartition{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[20]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2258,7 +2363,7 @@ func (x *ReassignPartition) String() string {
 func (*ReassignPartition) ProtoMessage() {}
 
 func (x *ReassignPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[20]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2271,7 +2376,7 @@ func (x *ReassignPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReassignPartition.ProtoReflect.Descriptor instead.
 func (*ReassignPartition) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{20}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ReassignPartition) GetTopic() string {
@@ -2333,7 +2438,7 @@ type CreateKind struct {
 
 func (x *CreateKind) Reset() {
 	*x = CreateKind{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[21]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2345,7 +2450,7 @@ func (x *CreateKind) String() string {
 func (*CreateKind) ProtoMessage() {}
 
 func (x *CreateKind) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[21]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2358,7 +2463,7 @@ func (x *CreateKind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateKind.ProtoReflect.Descriptor instead.
 func (*CreateKind) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{21}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *CreateKind) GetName() string {
@@ -2412,7 +2517,7 @@ type KindReplicas struct {
 
 func (x *KindReplicas) Reset() {
 	*x = KindReplicas{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[22]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2424,7 +2529,7 @@ func (x *KindReplicas) String() string {
 func (*KindReplicas) ProtoMessage() {}
 
 func (x *KindReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[22]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2437,7 +2542,7 @@ func (x *KindReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindReplicas.ProtoReflect.Descriptor instead.
 func (*KindReplicas) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{22}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *KindReplicas) GetReplicas() []*KindReplica {
@@ -2458,7 +2563,7 @@ type DeleteKind struct {
 
 func (x *DeleteKind) Reset() {
 	*x = DeleteKind{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[23]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2470,7 +2575,7 @@ func (x *DeleteKind) String() string {
 func (*DeleteKind) ProtoMessage() {}
 
 func (x *DeleteKind) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[23]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2483,7 +2588,7 @@ func (x *DeleteKind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteKind.ProtoReflect.Descriptor instead.
 func (*DeleteKind) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{23}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *DeleteKind) GetName() string {
@@ -2519,7 +2624,7 @@ type MoveKindPartition struct {
 
 func (x *MoveKindPartition) Reset() {
 	*x = MoveKindPartition{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[24]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2531,7 +2636,7 @@ func (x *MoveKindPartition) String() string {
 func (*MoveKindPartition) ProtoMessage() {}
 
 func (x *MoveKindPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[24]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2544,7 +2649,7 @@ func (x *MoveKindPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveKindPartition.ProtoReflect.Descriptor instead.
 func (*MoveKindPartition) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{24}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *MoveKindPartition) GetKind() string {
@@ -2612,7 +2717,7 @@ type SettleKindPartition struct {
 
 func (x *SettleKindPartition) Reset() {
 	*x = SettleKindPartition{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[25]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2624,7 +2729,7 @@ func (x *SettleKindPartition) String() string {
 func (*SettleKindPartition) ProtoMessage() {}
 
 func (x *SettleKindPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[25]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2637,7 +2742,7 @@ func (x *SettleKindPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleKindPartition.ProtoReflect.Descriptor instead.
 func (*SettleKindPartition) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{25}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *SettleKindPartition) GetKind() string {
@@ -2688,7 +2793,7 @@ type UpdateKind struct {
 
 func (x *UpdateKind) Reset() {
 	*x = UpdateKind{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[26]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2700,7 +2805,7 @@ func (x *UpdateKind) String() string {
 func (*UpdateKind) ProtoMessage() {}
 
 func (x *UpdateKind) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[26]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2713,7 +2818,7 @@ func (x *UpdateKind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateKind.ProtoReflect.Descriptor instead.
 func (*UpdateKind) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{26}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *UpdateKind) GetName() string {
@@ -2755,7 +2860,7 @@ type RepairKindPartition struct {
 
 func (x *RepairKindPartition) Reset() {
 	*x = RepairKindPartition{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[27]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2767,7 +2872,7 @@ func (x *RepairKindPartition) String() string {
 func (*RepairKindPartition) ProtoMessage() {}
 
 func (x *RepairKindPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[27]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2780,7 +2885,7 @@ func (x *RepairKindPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepairKindPartition.ProtoReflect.Descriptor instead.
 func (*RepairKindPartition) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{27}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *RepairKindPartition) GetKind() string {
@@ -2838,7 +2943,7 @@ type SetKindSplits struct {
 
 func (x *SetKindSplits) Reset() {
 	*x = SetKindSplits{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[28]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2850,7 +2955,7 @@ func (x *SetKindSplits) String() string {
 func (*SetKindSplits) ProtoMessage() {}
 
 func (x *SetKindSplits) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[28]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2863,7 +2968,7 @@ func (x *SetKindSplits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetKindSplits.ProtoReflect.Descriptor instead.
 func (*SetKindSplits) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{28}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *SetKindSplits) GetName() string {
@@ -2909,7 +3014,7 @@ type BeginSplit struct {
 
 func (x *BeginSplit) Reset() {
 	*x = BeginSplit{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[29]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2921,7 +3026,7 @@ func (x *BeginSplit) String() string {
 func (*BeginSplit) ProtoMessage() {}
 
 func (x *BeginSplit) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[29]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2934,7 +3039,7 @@ func (x *BeginSplit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginSplit.ProtoReflect.Descriptor instead.
 func (*BeginSplit) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{29}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *BeginSplit) GetKind() string {
@@ -2987,7 +3092,7 @@ type FinishSplit struct {
 
 func (x *FinishSplit) Reset() {
 	*x = FinishSplit{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[30]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2999,7 +3104,7 @@ func (x *FinishSplit) String() string {
 func (*FinishSplit) ProtoMessage() {}
 
 func (x *FinishSplit) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[30]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3012,7 +3117,7 @@ func (x *FinishSplit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishSplit.ProtoReflect.Descriptor instead.
 func (*FinishSplit) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{30}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *FinishSplit) GetGroup() string {
@@ -3047,7 +3152,7 @@ type StopSplits struct {
 
 func (x *StopSplits) Reset() {
 	*x = StopSplits{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[31]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3059,7 +3164,7 @@ func (x *StopSplits) String() string {
 func (*StopSplits) ProtoMessage() {}
 
 func (x *StopSplits) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[31]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3072,7 +3177,7 @@ func (x *StopSplits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopSplits.ProtoReflect.Descriptor instead.
 func (*StopSplits) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{31}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *StopSplits) GetName() string {
@@ -3101,7 +3206,7 @@ type CancelSplit struct {
 
 func (x *CancelSplit) Reset() {
 	*x = CancelSplit{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[32]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3113,7 +3218,7 @@ func (x *CancelSplit) String() string {
 func (*CancelSplit) ProtoMessage() {}
 
 func (x *CancelSplit) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[32]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3126,7 +3231,7 @@ func (x *CancelSplit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelSplit.ProtoReflect.Descriptor instead.
 func (*CancelSplit) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{32}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CancelSplit) GetGroup() string {
@@ -3156,7 +3261,7 @@ type PreferLeader struct {
 
 func (x *PreferLeader) Reset() {
 	*x = PreferLeader{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[33]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3168,7 +3273,7 @@ func (x *PreferLeader) String() string {
 func (*PreferLeader) ProtoMessage() {}
 
 func (x *PreferLeader) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[33]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3181,7 +3286,7 @@ func (x *PreferLeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreferLeader.ProtoReflect.Descriptor instead.
 func (*PreferLeader) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{33}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *PreferLeader) GetKind() string {
@@ -3224,7 +3329,7 @@ type SetKindHome struct {
 
 func (x *SetKindHome) Reset() {
 	*x = SetKindHome{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[34]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3236,7 +3341,7 @@ func (x *SetKindHome) String() string {
 func (*SetKindHome) ProtoMessage() {}
 
 func (x *SetKindHome) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[34]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3249,7 +3354,7 @@ func (x *SetKindHome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetKindHome.ProtoReflect.Descriptor instead.
 func (*SetKindHome) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{34}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *SetKindHome) GetName() string {
@@ -3286,7 +3391,7 @@ type AcceptTypes struct {
 
 func (x *AcceptTypes) Reset() {
 	*x = AcceptTypes{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[35]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3298,7 +3403,7 @@ func (x *AcceptTypes) String() string {
 func (*AcceptTypes) ProtoMessage() {}
 
 func (x *AcceptTypes) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[35]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3311,7 +3416,7 @@ func (x *AcceptTypes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptTypes.ProtoReflect.Descriptor instead.
 func (*AcceptTypes) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{35}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *AcceptTypes) GetName() string {
@@ -3356,7 +3461,7 @@ type SetConfig struct {
 
 func (x *SetConfig) Reset() {
 	*x = SetConfig{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[36]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3368,7 +3473,7 @@ func (x *SetConfig) String() string {
 func (*SetConfig) ProtoMessage() {}
 
 func (x *SetConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[36]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3381,7 +3486,7 @@ func (x *SetConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetConfig.ProtoReflect.Descriptor instead.
 func (*SetConfig) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{36}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *SetConfig) GetKey() string {
@@ -3422,7 +3527,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[37]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3434,7 +3539,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[37]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3447,7 +3552,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{37}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Batch) GetCommands() []*anypb.Any {
@@ -3465,7 +3570,7 @@ type Noop struct {
 
 func (x *Noop) Reset() {
 	*x = Noop{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[38]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3477,7 +3582,7 @@ func (x *Noop) String() string {
 func (*Noop) ProtoMessage() {}
 
 func (x *Noop) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[38]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3490,7 +3595,7 @@ func (x *Noop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Noop.ProtoReflect.Descriptor instead.
 func (*Noop) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{38}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{39}
 }
 
 type NodeChanged struct {
@@ -3502,7 +3607,7 @@ type NodeChanged struct {
 
 func (x *NodeChanged) Reset() {
 	*x = NodeChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[39]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3514,7 +3619,7 @@ func (x *NodeChanged) String() string {
 func (*NodeChanged) ProtoMessage() {}
 
 func (x *NodeChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[39]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3527,7 +3632,7 @@ func (x *NodeChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeChanged.ProtoReflect.Descriptor instead.
 func (*NodeChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{39}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *NodeChanged) GetNode() *Node {
@@ -3546,7 +3651,7 @@ type TopicChanged struct {
 
 func (x *TopicChanged) Reset() {
 	*x = TopicChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[40]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3558,7 +3663,7 @@ func (x *TopicChanged) String() string {
 func (*TopicChanged) ProtoMessage() {}
 
 func (x *TopicChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[40]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3571,7 +3676,7 @@ func (x *TopicChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicChanged.ProtoReflect.Descriptor instead.
 func (*TopicChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{40}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *TopicChanged) GetTopic() *TopicView {
@@ -3590,7 +3695,7 @@ type PartitionChanged struct {
 
 func (x *PartitionChanged) Reset() {
 	*x = PartitionChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[41]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3602,7 +3707,7 @@ func (x *PartitionChanged) String() string {
 func (*PartitionChanged) ProtoMessage() {}
 
 func (x *PartitionChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[41]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3615,7 +3720,7 @@ func (x *PartitionChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionChanged.ProtoReflect.Descriptor instead.
 func (*PartitionChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{41}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *PartitionChanged) GetPartition() *Partition {
@@ -3634,7 +3739,7 @@ type KindChanged struct {
 
 func (x *KindChanged) Reset() {
 	*x = KindChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[42]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3646,7 +3751,7 @@ func (x *KindChanged) String() string {
 func (*KindChanged) ProtoMessage() {}
 
 func (x *KindChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[42]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3659,7 +3764,7 @@ func (x *KindChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindChanged.ProtoReflect.Descriptor instead.
 func (*KindChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{42}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *KindChanged) GetKind() *KindView {
@@ -3678,7 +3783,7 @@ type KindPartitionChanged struct {
 
 func (x *KindPartitionChanged) Reset() {
 	*x = KindPartitionChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[43]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3690,7 +3795,7 @@ func (x *KindPartitionChanged) String() string {
 func (*KindPartitionChanged) ProtoMessage() {}
 
 func (x *KindPartitionChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[43]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3703,7 +3808,7 @@ func (x *KindPartitionChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindPartitionChanged.ProtoReflect.Descriptor instead.
 func (*KindPartitionChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{43}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *KindPartitionChanged) GetPartition() *KindPartition {
@@ -3724,7 +3829,7 @@ type ConfigChanged struct {
 
 func (x *ConfigChanged) Reset() {
 	*x = ConfigChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[44]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3736,7 +3841,7 @@ func (x *ConfigChanged) String() string {
 func (*ConfigChanged) ProtoMessage() {}
 
 func (x *ConfigChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[44]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3749,7 +3854,7 @@ func (x *ConfigChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigChanged.ProtoReflect.Descriptor instead.
 func (*ConfigChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{44}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ConfigChanged) GetKey() string {
@@ -3775,7 +3880,7 @@ type BatchApplied struct {
 
 func (x *BatchApplied) Reset() {
 	*x = BatchApplied{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[45]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3787,7 +3892,7 @@ func (x *BatchApplied) String() string {
 func (*BatchApplied) ProtoMessage() {}
 
 func (x *BatchApplied) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[45]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3800,7 +3905,7 @@ func (x *BatchApplied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchApplied.ProtoReflect.Descriptor instead.
 func (*BatchApplied) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{45}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *BatchApplied) GetResults() []*anypb.Any {
@@ -3820,7 +3925,7 @@ type TopicView struct {
 
 func (x *TopicView) Reset() {
 	*x = TopicView{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[46]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3832,7 +3937,7 @@ func (x *TopicView) String() string {
 func (*TopicView) ProtoMessage() {}
 
 func (x *TopicView) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[46]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3845,7 +3950,7 @@ func (x *TopicView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicView.ProtoReflect.Descriptor instead.
 func (*TopicView) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{46}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *TopicView) GetTopic() *Topic {
@@ -3871,7 +3976,7 @@ type GetTopic struct {
 
 func (x *GetTopic) Reset() {
 	*x = GetTopic{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[47]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3883,7 +3988,7 @@ func (x *GetTopic) String() string {
 func (*GetTopic) ProtoMessage() {}
 
 func (x *GetTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[47]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3896,7 +4001,7 @@ func (x *GetTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTopic.ProtoReflect.Descriptor instead.
 func (*GetTopic) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{47}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *GetTopic) GetName() string {
@@ -3921,7 +4026,7 @@ type ListTopics struct {
 
 func (x *ListTopics) Reset() {
 	*x = ListTopics{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[48]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3933,7 +4038,7 @@ func (x *ListTopics) String() string {
 func (*ListTopics) ProtoMessage() {}
 
 func (x *ListTopics) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[48]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3946,7 +4051,7 @@ func (x *ListTopics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTopics.ProtoReflect.Descriptor instead.
 func (*ListTopics) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{48}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ListTopics) GetPrefix() string {
@@ -3987,7 +4092,7 @@ type TopicList struct {
 
 func (x *TopicList) Reset() {
 	*x = TopicList{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[49]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3999,7 +4104,7 @@ func (x *TopicList) String() string {
 func (*TopicList) ProtoMessage() {}
 
 func (x *TopicList) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[49]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4012,7 +4117,7 @@ func (x *TopicList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicList.ProtoReflect.Descriptor instead.
 func (*TopicList) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{49}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *TopicList) GetTopics() []*TopicView {
@@ -4039,7 +4144,7 @@ type KindView struct {
 
 func (x *KindView) Reset() {
 	*x = KindView{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[50]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4051,7 +4156,7 @@ func (x *KindView) String() string {
 func (*KindView) ProtoMessage() {}
 
 func (x *KindView) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[50]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4064,7 +4169,7 @@ func (x *KindView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindView.ProtoReflect.Descriptor instead.
 func (*KindView) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{50}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *KindView) GetKind() *Kind {
@@ -4090,7 +4195,7 @@ type GetKind struct {
 
 func (x *GetKind) Reset() {
 	*x = GetKind{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[51]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4102,7 +4207,7 @@ func (x *GetKind) String() string {
 func (*GetKind) ProtoMessage() {}
 
 func (x *GetKind) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[51]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4115,7 +4220,7 @@ func (x *GetKind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKind.ProtoReflect.Descriptor instead.
 func (*GetKind) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{51}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *GetKind) GetName() string {
@@ -4137,7 +4242,7 @@ type ListKinds struct {
 
 func (x *ListKinds) Reset() {
 	*x = ListKinds{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[52]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4149,7 +4254,7 @@ func (x *ListKinds) String() string {
 func (*ListKinds) ProtoMessage() {}
 
 func (x *ListKinds) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[52]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4162,7 +4267,7 @@ func (x *ListKinds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKinds.ProtoReflect.Descriptor instead.
 func (*ListKinds) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{52}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ListKinds) GetAfter() string {
@@ -4189,7 +4294,7 @@ type KindList struct {
 
 func (x *KindList) Reset() {
 	*x = KindList{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[53]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4201,7 +4306,7 @@ func (x *KindList) String() string {
 func (*KindList) ProtoMessage() {}
 
 func (x *KindList) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[53]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4214,7 +4319,7 @@ func (x *KindList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindList.ProtoReflect.Descriptor instead.
 func (*KindList) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{53}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *KindList) GetKinds() []*KindView {
@@ -4239,7 +4344,7 @@ type ListNodes struct {
 
 func (x *ListNodes) Reset() {
 	*x = ListNodes{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[54]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4251,7 +4356,7 @@ func (x *ListNodes) String() string {
 func (*ListNodes) ProtoMessage() {}
 
 func (x *ListNodes) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[54]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4264,7 +4369,7 @@ func (x *ListNodes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodes.ProtoReflect.Descriptor instead.
 func (*ListNodes) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{54}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{55}
 }
 
 type NodeList struct {
@@ -4276,7 +4381,7 @@ type NodeList struct {
 
 func (x *NodeList) Reset() {
 	*x = NodeList{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[55]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4288,7 +4393,7 @@ func (x *NodeList) String() string {
 func (*NodeList) ProtoMessage() {}
 
 func (x *NodeList) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[55]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4301,7 +4406,7 @@ func (x *NodeList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeList.ProtoReflect.Descriptor instead.
 func (*NodeList) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{55}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *NodeList) GetNodes() []*Node {
@@ -4320,7 +4425,7 @@ type GetConfig struct {
 
 func (x *GetConfig) Reset() {
 	*x = GetConfig{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[56]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4332,7 +4437,7 @@ func (x *GetConfig) String() string {
 func (*GetConfig) ProtoMessage() {}
 
 func (x *GetConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[56]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4345,7 +4450,7 @@ func (x *GetConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetConfig.ProtoReflect.Descriptor instead.
 func (*GetConfig) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{56}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *GetConfig) GetKey() string {
@@ -4366,7 +4471,7 @@ type ListConfig struct {
 
 func (x *ListConfig) Reset() {
 	*x = ListConfig{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[57]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4378,7 +4483,7 @@ func (x *ListConfig) String() string {
 func (*ListConfig) ProtoMessage() {}
 
 func (x *ListConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[57]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4391,7 +4496,7 @@ func (x *ListConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConfig.ProtoReflect.Descriptor instead.
 func (*ListConfig) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{57}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ListConfig) GetPrefix() string {
@@ -4425,7 +4530,7 @@ type ConfigList struct {
 
 func (x *ConfigList) Reset() {
 	*x = ConfigList{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[58]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4437,7 +4542,7 @@ func (x *ConfigList) String() string {
 func (*ConfigList) ProtoMessage() {}
 
 func (x *ConfigList) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[58]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4450,7 +4555,7 @@ func (x *ConfigList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigList.ProtoReflect.Descriptor instead.
 func (*ConfigList) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{58}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ConfigList) GetEntries() []*ConfigEntry {
@@ -4476,7 +4581,7 @@ type GetDigest struct {
 
 func (x *GetDigest) Reset() {
 	*x = GetDigest{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[59]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4488,7 +4593,7 @@ func (x *GetDigest) String() string {
 func (*GetDigest) ProtoMessage() {}
 
 func (x *GetDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[59]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4501,7 +4606,7 @@ func (x *GetDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDigest.ProtoReflect.Descriptor instead.
 func (*GetDigest) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{59}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{60}
 }
 
 type StateDigest struct {
@@ -4513,7 +4618,7 @@ type StateDigest struct {
 
 func (x *StateDigest) Reset() {
 	*x = StateDigest{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[60]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4525,7 +4630,7 @@ func (x *StateDigest) String() string {
 func (*StateDigest) ProtoMessage() {}
 
 func (x *StateDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[60]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4538,7 +4643,7 @@ func (x *StateDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateDigest.ProtoReflect.Descriptor instead.
 func (*StateDigest) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{60}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *StateDigest) GetDigest() uint64 {
@@ -4557,7 +4662,7 @@ type GetExport struct {
 
 func (x *GetExport) Reset() {
 	*x = GetExport{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[61]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4569,7 +4674,7 @@ func (x *GetExport) String() string {
 func (*GetExport) ProtoMessage() {}
 
 func (x *GetExport) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[61]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4582,7 +4687,7 @@ func (x *GetExport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetExport.ProtoReflect.Descriptor instead.
 func (*GetExport) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{61}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{62}
 }
 
 type Export struct {
@@ -4608,7 +4713,7 @@ type Export struct {
 
 func (x *Export) Reset() {
 	*x = Export{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[62]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4620,7 +4725,7 @@ func (x *Export) String() string {
 func (*Export) ProtoMessage() {}
 
 func (x *Export) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[62]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4633,7 +4738,7 @@ func (x *Export) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Export.ProtoReflect.Descriptor instead.
 func (*Export) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{62}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Export) GetNodes() []*Node {
@@ -4737,7 +4842,7 @@ type UseTransactions struct {
 
 func (x *UseTransactions) Reset() {
 	*x = UseTransactions{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[63]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4749,7 +4854,7 @@ func (x *UseTransactions) String() string {
 func (*UseTransactions) ProtoMessage() {}
 
 func (x *UseTransactions) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[63]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4762,7 +4867,7 @@ func (x *UseTransactions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseTransactions.ProtoReflect.Descriptor instead.
 func (*UseTransactions) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{63}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{64}
 }
 
 // SnapshotEnd is the last record of a snapshot.
@@ -4786,7 +4891,7 @@ type SnapshotEnd struct {
 
 func (x *SnapshotEnd) Reset() {
 	*x = SnapshotEnd{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[64]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4798,7 +4903,7 @@ func (x *SnapshotEnd) String() string {
 func (*SnapshotEnd) ProtoMessage() {}
 
 func (x *SnapshotEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[64]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4811,7 +4916,7 @@ func (x *SnapshotEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEnd.ProtoReflect.Descriptor instead.
 func (*SnapshotEnd) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{64}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *SnapshotEnd) GetNodes() uint64 {
@@ -4968,7 +5073,7 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\alagging\x18\x16 \x03(\x04R\alagging\x12 \n" +
 	"\vunreachable\x18\x17 \x03(\x04R\vunreachable\x12\x1d\n" +
 	"\n" +
-	"loss_epoch\x18\x18 \x01(\x04R\tlossEpoch\"\xf4\x02\n" +
+	"loss_epoch\x18\x18 \x01(\x04R\tlossEpoch\"\xd9\x03\n" +
 	"\x04Kind\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x120\n" +
@@ -4985,7 +5090,13 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\x04home\x18\t \x01(\x04R\x04home\x12%\n" +
 	"\x0eaccepted_types\x18\n" +
 	" \x01(\fR\racceptedTypes\x12%\n" +
-	"\x0etypes_revision\x18\v \x01(\x04R\rtypesRevision\"\xef\x03\n" +
+	"\x0etypes_revision\x18\v \x01(\x04R\rtypesRevision\x12\x1d\n" +
+	"\n" +
+	"resized_at\x18\f \x01(\x04R\tresizedAt\x12D\n" +
+	"\rformer_owners\x18\r \x03(\v2\x1f.rivven.metadata.v1.FormerOwnerR\fformerOwners\"A\n" +
+	"\vFormerOwner\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12\x19\n" +
+	"\bgroup_id\x18\x02 \x01(\x04R\agroupId\"\xf5\x04\n" +
 	"\rKindPartition\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x18\n" +
@@ -5003,7 +5114,11 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\x0flowest_group_id\x18\r \x01(\x04R\rlowestGroupId\x12\x14\n" +
 	"\x05owner\x18\x0e \x01(\x04R\x05owner\x12\x1f\n" +
 	"\vowner_token\x18\x0f \x01(\x04R\n" +
-	"ownerToken\"@\n" +
+	"ownerToken\x12#\n" +
+	"\rhandover_node\x18\x10 \x01(\x04R\fhandoverNode\x12%\n" +
+	"\x0ehandover_token\x18\x11 \x01(\x04R\rhandoverToken\x12\x1a\n" +
+	"\binherits\x18\x12 \x01(\bR\binherits\x12\x1c\n" +
+	"\tresizable\x18\x13 \x01(\bR\tresizable\"@\n" +
 	"\vKindReplica\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12\x18\n" +
 	"\areplica\x18\x02 \x01(\x04R\areplica\"g\n" +
@@ -5340,7 +5455,7 @@ func file_ringactor_metadata_metadata_proto_rawDescGZIP() []byte {
 }
 
 var file_ringactor_metadata_metadata_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_ringactor_metadata_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 65)
+var file_ringactor_metadata_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 66)
 var file_ringactor_metadata_metadata_proto_goTypes = []any{
 	(NodeState)(0),                // 0: rivven.metadata.v1.NodeState
 	(MinimumRule)(0),              // 1: rivven.metadata.v1.MinimumRule
@@ -5350,139 +5465,141 @@ var file_ringactor_metadata_metadata_proto_goTypes = []any{
 	(*TopicSetting)(nil),          // 5: rivven.metadata.v1.TopicSetting
 	(*Partition)(nil),             // 6: rivven.metadata.v1.Partition
 	(*Kind)(nil),                  // 7: rivven.metadata.v1.Kind
-	(*KindPartition)(nil),         // 8: rivven.metadata.v1.KindPartition
-	(*KindReplica)(nil),           // 9: rivven.metadata.v1.KindReplica
-	(*ConfigEntry)(nil),           // 10: rivven.metadata.v1.ConfigEntry
-	(*RegisterNode)(nil),          // 11: rivven.metadata.v1.RegisterNode
-	(*UpdateNode)(nil),            // 12: rivven.metadata.v1.UpdateNode
-	(*KindNames)(nil),             // 13: rivven.metadata.v1.KindNames
-	(*DeregisterNode)(nil),        // 14: rivven.metadata.v1.DeregisterNode
-	(*Assignment)(nil),            // 15: rivven.metadata.v1.Assignment
-	(*CreateTopic)(nil),           // 16: rivven.metadata.v1.CreateTopic
-	(*DeleteTopic)(nil),           // 17: rivven.metadata.v1.DeleteTopic
-	(*UpdateTopicConfig)(nil),     // 18: rivven.metadata.v1.UpdateTopicConfig
-	(*AddPartitions)(nil),         // 19: rivven.metadata.v1.AddPartitions
-	(*NodeGeneration)(nil),        // 20: rivven.metadata.v1.NodeGeneration
-	(*UpdatePartitionLeader)(nil), // 21: rivven.metadata.v1.UpdatePartitionLeader
-	(*UpdatePartitionISR)(nil),    // 22: rivven.metadata.v1.UpdatePartitionISR
-	(*ReassignPartition)(nil),     // 23: rivven.metadata.v1.ReassignPartition
-	(*CreateKind)(nil),            // 24: rivven.metadata.v1.CreateKind
-	(*KindReplicas)(nil),          // 25: rivven.metadata.v1.KindReplicas
-	(*DeleteKind)(nil),            // 26: rivven.metadata.v1.DeleteKind
-	(*MoveKindPartition)(nil),     // 27: rivven.metadata.v1.MoveKindPartition
-	(*SettleKindPartition)(nil),   // 28: rivven.metadata.v1.SettleKindPartition
-	(*UpdateKind)(nil),            // 29: rivven.metadata.v1.UpdateKind
-	(*RepairKindPartition)(nil),   // 30: rivven.metadata.v1.RepairKindPartition
-	(*SetKindSplits)(nil),         // 31: rivven.metadata.v1.SetKindSplits
-	(*BeginSplit)(nil),            // 32: rivven.metadata.v1.BeginSplit
-	(*FinishSplit)(nil),           // 33: rivven.metadata.v1.FinishSplit
-	(*StopSplits)(nil),            // 34: rivven.metadata.v1.StopSplits
-	(*CancelSplit)(nil),           // 35: rivven.metadata.v1.CancelSplit
-	(*PreferLeader)(nil),          // 36: rivven.metadata.v1.PreferLeader
-	(*SetKindHome)(nil),           // 37: rivven.metadata.v1.SetKindHome
-	(*AcceptTypes)(nil),           // 38: rivven.metadata.v1.AcceptTypes
-	(*SetConfig)(nil),             // 39: rivven.metadata.v1.SetConfig
-	(*Batch)(nil),                 // 40: rivven.metadata.v1.Batch
-	(*Noop)(nil),                  // 41: rivven.metadata.v1.Noop
-	(*NodeChanged)(nil),           // 42: rivven.metadata.v1.NodeChanged
-	(*TopicChanged)(nil),          // 43: rivven.metadata.v1.TopicChanged
-	(*PartitionChanged)(nil),      // 44: rivven.metadata.v1.PartitionChanged
-	(*KindChanged)(nil),           // 45: rivven.metadata.v1.KindChanged
-	(*KindPartitionChanged)(nil),  // 46: rivven.metadata.v1.KindPartitionChanged
-	(*ConfigChanged)(nil),         // 47: rivven.metadata.v1.ConfigChanged
-	(*BatchApplied)(nil),          // 48: rivven.metadata.v1.BatchApplied
-	(*TopicView)(nil),             // 49: rivven.metadata.v1.TopicView
-	(*GetTopic)(nil),              // 50: rivven.metadata.v1.GetTopic
-	(*ListTopics)(nil),            // 51: rivven.metadata.v1.ListTopics
-	(*TopicList)(nil),             // 52: rivven.metadata.v1.TopicList
-	(*KindView)(nil),              // 53: rivven.metadata.v1.KindView
-	(*GetKind)(nil),               // 54: rivven.metadata.v1.GetKind
-	(*ListKinds)(nil),             // 55: rivven.metadata.v1.ListKinds
-	(*KindList)(nil),              // 56: rivven.metadata.v1.KindList
-	(*ListNodes)(nil),             // 57: rivven.metadata.v1.ListNodes
-	(*NodeList)(nil),              // 58: rivven.metadata.v1.NodeList
-	(*GetConfig)(nil),             // 59: rivven.metadata.v1.GetConfig
-	(*ListConfig)(nil),            // 60: rivven.metadata.v1.ListConfig
-	(*ConfigList)(nil),            // 61: rivven.metadata.v1.ConfigList
-	(*GetDigest)(nil),             // 62: rivven.metadata.v1.GetDigest
-	(*StateDigest)(nil),           // 63: rivven.metadata.v1.StateDigest
-	(*GetExport)(nil),             // 64: rivven.metadata.v1.GetExport
-	(*Export)(nil),                // 65: rivven.metadata.v1.Export
-	(*UseTransactions)(nil),       // 66: rivven.metadata.v1.UseTransactions
-	(*SnapshotEnd)(nil),           // 67: rivven.metadata.v1.SnapshotEnd
-	(*PartitionMove)(nil),         // 68: rivven.metadata.v1.PartitionMove
-	(*Handover)(nil),              // 69: rivven.metadata.v1.Handover
-	(*Copy)(nil),                  // 70: rivven.metadata.v1.Copy
-	(*CopyID)(nil),                // 71: rivven.metadata.v1.CopyID
-	(*Recovery)(nil),              // 72: rivven.metadata.v1.Recovery
-	(*Search)(nil),                // 73: rivven.metadata.v1.Search
-	(*LogEnd)(nil),                // 74: rivven.metadata.v1.LogEnd
-	(*anypb.Any)(nil),             // 75: google.protobuf.Any
-	(*Coordination)(nil),          // 76: rivven.metadata.v1.Coordination
-	(*Lease)(nil),                 // 77: rivven.metadata.v1.Lease
-	(*Claim)(nil),                 // 78: rivven.metadata.v1.Claim
-	(*DeletedTopic)(nil),          // 79: rivven.metadata.v1.DeletedTopic
+	(*FormerOwner)(nil),           // 8: rivven.metadata.v1.FormerOwner
+	(*KindPartition)(nil),         // 9: rivven.metadata.v1.KindPartition
+	(*KindReplica)(nil),           // 10: rivven.metadata.v1.KindReplica
+	(*ConfigEntry)(nil),           // 11: rivven.metadata.v1.ConfigEntry
+	(*RegisterNode)(nil),          // 12: rivven.metadata.v1.RegisterNode
+	(*UpdateNode)(nil),            // 13: rivven.metadata.v1.UpdateNode
+	(*KindNames)(nil),             // 14: rivven.metadata.v1.KindNames
+	(*DeregisterNode)(nil),        // 15: rivven.metadata.v1.DeregisterNode
+	(*Assignment)(nil),            // 16: rivven.metadata.v1.Assignment
+	(*CreateTopic)(nil),           // 17: rivven.metadata.v1.CreateTopic
+	(*DeleteTopic)(nil),           // 18: rivven.metadata.v1.DeleteTopic
+	(*UpdateTopicConfig)(nil),     // 19: rivven.metadata.v1.UpdateTopicConfig
+	(*AddPartitions)(nil),         // 20: rivven.metadata.v1.AddPartitions
+	(*NodeGeneration)(nil),        // 21: rivven.metadata.v1.NodeGeneration
+	(*UpdatePartitionLeader)(nil), // 22: rivven.metadata.v1.UpdatePartitionLeader
+	(*UpdatePartitionISR)(nil),    // 23: rivven.metadata.v1.UpdatePartitionISR
+	(*ReassignPartition)(nil),     // 24: rivven.metadata.v1.ReassignPartition
+	(*CreateKind)(nil),            // 25: rivven.metadata.v1.CreateKind
+	(*KindReplicas)(nil),          // 26: rivven.metadata.v1.KindReplicas
+	(*DeleteKind)(nil),            // 27: rivven.metadata.v1.DeleteKind
+	(*MoveKindPartition)(nil),     // 28: rivven.metadata.v1.MoveKindPartition
+	(*SettleKindPartition)(nil),   // 29: rivven.metadata.v1.SettleKindPartition
+	(*UpdateKind)(nil),            // 30: rivven.metadata.v1.UpdateKind
+	(*RepairKindPartition)(nil),   // 31: rivven.metadata.v1.RepairKindPartition
+	(*SetKindSplits)(nil),         // 32: rivven.metadata.v1.SetKindSplits
+	(*BeginSplit)(nil),            // 33: rivven.metadata.v1.BeginSplit
+	(*FinishSplit)(nil),           // 34: rivven.metadata.v1.FinishSplit
+	(*StopSplits)(nil),            // 35: rivven.metadata.v1.StopSplits
+	(*CancelSplit)(nil),           // 36: rivven.metadata.v1.CancelSplit
+	(*PreferLeader)(nil),          // 37: rivven.metadata.v1.PreferLeader
+	(*SetKindHome)(nil),           // 38: rivven.metadata.v1.SetKindHome
+	(*AcceptTypes)(nil),           // 39: rivven.metadata.v1.AcceptTypes
+	(*SetConfig)(nil),             // 40: rivven.metadata.v1.SetConfig
+	(*Batch)(nil),                 // 41: rivven.metadata.v1.Batch
+	(*Noop)(nil),                  // 42: rivven.metadata.v1.Noop
+	(*NodeChanged)(nil),           // 43: rivven.metadata.v1.NodeChanged
+	(*TopicChanged)(nil),          // 44: rivven.metadata.v1.TopicChanged
+	(*PartitionChanged)(nil),      // 45: rivven.metadata.v1.PartitionChanged
+	(*KindChanged)(nil),           // 46: rivven.metadata.v1.KindChanged
+	(*KindPartitionChanged)(nil),  // 47: rivven.metadata.v1.KindPartitionChanged
+	(*ConfigChanged)(nil),         // 48: rivven.metadata.v1.ConfigChanged
+	(*BatchApplied)(nil),          // 49: rivven.metadata.v1.BatchApplied
+	(*TopicView)(nil),             // 50: rivven.metadata.v1.TopicView
+	(*GetTopic)(nil),              // 51: rivven.metadata.v1.GetTopic
+	(*ListTopics)(nil),            // 52: rivven.metadata.v1.ListTopics
+	(*TopicList)(nil),             // 53: rivven.metadata.v1.TopicList
+	(*KindView)(nil),              // 54: rivven.metadata.v1.KindView
+	(*GetKind)(nil),               // 55: rivven.metadata.v1.GetKind
+	(*ListKinds)(nil),             // 56: rivven.metadata.v1.ListKinds
+	(*KindList)(nil),              // 57: rivven.metadata.v1.KindList
+	(*ListNodes)(nil),             // 58: rivven.metadata.v1.ListNodes
+	(*NodeList)(nil),              // 59: rivven.metadata.v1.NodeList
+	(*GetConfig)(nil),             // 60: rivven.metadata.v1.GetConfig
+	(*ListConfig)(nil),            // 61: rivven.metadata.v1.ListConfig
+	(*ConfigList)(nil),            // 62: rivven.metadata.v1.ConfigList
+	(*GetDigest)(nil),             // 63: rivven.metadata.v1.GetDigest
+	(*StateDigest)(nil),           // 64: rivven.metadata.v1.StateDigest
+	(*GetExport)(nil),             // 65: rivven.metadata.v1.GetExport
+	(*Export)(nil),                // 66: rivven.metadata.v1.Export
+	(*UseTransactions)(nil),       // 67: rivven.metadata.v1.UseTransactions
+	(*SnapshotEnd)(nil),           // 68: rivven.metadata.v1.SnapshotEnd
+	(*PartitionMove)(nil),         // 69: rivven.metadata.v1.PartitionMove
+	(*Handover)(nil),              // 70: rivven.metadata.v1.Handover
+	(*Copy)(nil),                  // 71: rivven.metadata.v1.Copy
+	(*CopyID)(nil),                // 72: rivven.metadata.v1.CopyID
+	(*Recovery)(nil),              // 73: rivven.metadata.v1.Recovery
+	(*Search)(nil),                // 74: rivven.metadata.v1.Search
+	(*LogEnd)(nil),                // 75: rivven.metadata.v1.LogEnd
+	(*anypb.Any)(nil),             // 76: google.protobuf.Any
+	(*Coordination)(nil),          // 77: rivven.metadata.v1.Coordination
+	(*Lease)(nil),                 // 78: rivven.metadata.v1.Lease
+	(*Claim)(nil),                 // 79: rivven.metadata.v1.Claim
+	(*DeletedTopic)(nil),          // 80: rivven.metadata.v1.DeletedTopic
 }
 var file_ringactor_metadata_metadata_proto_depIdxs = []int32{
 	0,  // 0: rivven.metadata.v1.Node.state:type_name -> rivven.metadata.v1.NodeState
 	5,  // 1: rivven.metadata.v1.Topic.settings:type_name -> rivven.metadata.v1.TopicSetting
 	1,  // 2: rivven.metadata.v1.Topic.minimum_rule:type_name -> rivven.metadata.v1.MinimumRule
-	68, // 3: rivven.metadata.v1.Partition.move:type_name -> rivven.metadata.v1.PartitionMove
-	69, // 4: rivven.metadata.v1.Partition.handover:type_name -> rivven.metadata.v1.Handover
-	70, // 5: rivven.metadata.v1.Partition.copies:type_name -> rivven.metadata.v1.Copy
-	71, // 6: rivven.metadata.v1.Partition.source:type_name -> rivven.metadata.v1.CopyID
-	72, // 7: rivven.metadata.v1.Partition.recovery:type_name -> rivven.metadata.v1.Recovery
-	73, // 8: rivven.metadata.v1.Partition.search:type_name -> rivven.metadata.v1.Search
-	74, // 9: rivven.metadata.v1.Partition.found:type_name -> rivven.metadata.v1.LogEnd
+	69, // 3: rivven.metadata.v1.Partition.move:type_name -> rivven.metadata.v1.PartitionMove
+	70, // 4: rivven.metadata.v1.Partition.handover:type_name -> rivven.metadata.v1.Handover
+	71, // 5: rivven.metadata.v1.Partition.copies:type_name -> rivven.metadata.v1.Copy
+	72, // 6: rivven.metadata.v1.Partition.source:type_name -> rivven.metadata.v1.CopyID
+	73, // 7: rivven.metadata.v1.Partition.recovery:type_name -> rivven.metadata.v1.Recovery
+	74, // 8: rivven.metadata.v1.Partition.search:type_name -> rivven.metadata.v1.Search
+	75, // 9: rivven.metadata.v1.Partition.found:type_name -> rivven.metadata.v1.LogEnd
 	2,  // 10: rivven.metadata.v1.Kind.type:type_name -> rivven.metadata.v1.KindType
-	9,  // 11: rivven.metadata.v1.KindPartition.replicas:type_name -> rivven.metadata.v1.KindReplica
-	3,  // 12: rivven.metadata.v1.RegisterNode.node:type_name -> rivven.metadata.v1.Node
-	0,  // 13: rivven.metadata.v1.UpdateNode.state:type_name -> rivven.metadata.v1.NodeState
-	13, // 14: rivven.metadata.v1.UpdateNode.kinds:type_name -> rivven.metadata.v1.KindNames
-	15, // 15: rivven.metadata.v1.CreateTopic.assignments:type_name -> rivven.metadata.v1.Assignment
-	5,  // 16: rivven.metadata.v1.CreateTopic.settings:type_name -> rivven.metadata.v1.TopicSetting
-	1,  // 17: rivven.metadata.v1.CreateTopic.minimum_rule:type_name -> rivven.metadata.v1.MinimumRule
-	5,  // 18: rivven.metadata.v1.UpdateTopicConfig.set_settings:type_name -> rivven.metadata.v1.TopicSetting
-	15, // 19: rivven.metadata.v1.AddPartitions.assignments:type_name -> rivven.metadata.v1.Assignment
-	20, // 20: rivven.metadata.v1.UpdatePartitionLeader.leader:type_name -> rivven.metadata.v1.NodeGeneration
-	20, // 21: rivven.metadata.v1.UpdatePartitionISR.gained:type_name -> rivven.metadata.v1.NodeGeneration
-	20, // 22: rivven.metadata.v1.ReassignPartition.leader:type_name -> rivven.metadata.v1.NodeGeneration
-	2,  // 23: rivven.metadata.v1.CreateKind.type:type_name -> rivven.metadata.v1.KindType
-	25, // 24: rivven.metadata.v1.CreateKind.partitions:type_name -> rivven.metadata.v1.KindReplicas
-	9,  // 25: rivven.metadata.v1.KindReplicas.replicas:type_name -> rivven.metadata.v1.KindReplica
-	9,  // 26: rivven.metadata.v1.MoveKindPartition.replicas:type_name -> rivven.metadata.v1.KindReplica
-	9,  // 27: rivven.metadata.v1.RepairKindPartition.replica:type_name -> rivven.metadata.v1.KindReplica
-	75, // 28: rivven.metadata.v1.Batch.commands:type_name -> google.protobuf.Any
-	3,  // 29: rivven.metadata.v1.NodeChanged.node:type_name -> rivven.metadata.v1.Node
-	49, // 30: rivven.metadata.v1.TopicChanged.topic:type_name -> rivven.metadata.v1.TopicView
-	6,  // 31: rivven.metadata.v1.PartitionChanged.partition:type_name -> rivven.metadata.v1.Partition
-	53, // 32: rivven.metadata.v1.KindChanged.kind:type_name -> rivven.metadata.v1.KindView
-	8,  // 33: rivven.metadata.v1.KindPartitionChanged.partition:type_name -> rivven.metadata.v1.KindPartition
-	75, // 34: rivven.metadata.v1.BatchApplied.results:type_name -> google.protobuf.Any
-	4,  // 35: rivven.metadata.v1.TopicView.topic:type_name -> rivven.metadata.v1.Topic
-	6,  // 36: rivven.metadata.v1.TopicView.partitions:type_name -> rivven.metadata.v1.Partition
-	49, // 37: rivven.metadata.v1.TopicList.topics:type_name -> rivven.metadata.v1.TopicView
-	7,  // 38: rivven.metadata.v1.KindView.kind:type_name -> rivven.metadata.v1.Kind
-	8,  // 39: rivven.metadata.v1.KindView.partitions:type_name -> rivven.metadata.v1.KindPartition
-	53, // 40: rivven.metadata.v1.KindList.kinds:type_name -> rivven.metadata.v1.KindView
-	3,  // 41: rivven.metadata.v1.NodeList.nodes:type_name -> rivven.metadata.v1.Node
-	10, // 42: rivven.metadata.v1.ConfigList.entries:type_name -> rivven.metadata.v1.ConfigEntry
-	3,  // 43: rivven.metadata.v1.Export.nodes:type_name -> rivven.metadata.v1.Node
-	4,  // 44: rivven.metadata.v1.Export.topics:type_name -> rivven.metadata.v1.Topic
-	6,  // 45: rivven.metadata.v1.Export.partitions:type_name -> rivven.metadata.v1.Partition
-	10, // 46: rivven.metadata.v1.Export.config:type_name -> rivven.metadata.v1.ConfigEntry
-	7,  // 47: rivven.metadata.v1.Export.kinds:type_name -> rivven.metadata.v1.Kind
-	8,  // 48: rivven.metadata.v1.Export.kind_partitions:type_name -> rivven.metadata.v1.KindPartition
-	76, // 49: rivven.metadata.v1.Export.coordination:type_name -> rivven.metadata.v1.Coordination
-	77, // 50: rivven.metadata.v1.Export.leases:type_name -> rivven.metadata.v1.Lease
-	78, // 51: rivven.metadata.v1.Export.claims:type_name -> rivven.metadata.v1.Claim
-	79, // 52: rivven.metadata.v1.Export.deleted_topics:type_name -> rivven.metadata.v1.DeletedTopic
-	66, // 53: rivven.metadata.v1.Export.transactions:type_name -> rivven.metadata.v1.UseTransactions
-	54, // [54:54] is the sub-list for method output_type
-	54, // [54:54] is the sub-list for method input_type
-	54, // [54:54] is the sub-list for extension type_name
-	54, // [54:54] is the sub-list for extension extendee
-	0,  // [0:54] is the sub-list for field type_name
+	8,  // 11: rivven.metadata.v1.Kind.former_owners:type_name -> rivven.metadata.v1.FormerOwner
+	10, // 12: rivven.metadata.v1.KindPartition.replicas:type_name -> rivven.metadata.v1.KindReplica
+	3,  // 13: rivven.metadata.v1.RegisterNode.node:type_name -> rivven.metadata.v1.Node
+	0,  // 14: rivven.metadata.v1.UpdateNode.state:type_name -> rivven.metadata.v1.NodeState
+	14, // 15: rivven.metadata.v1.UpdateNode.kinds:type_name -> rivven.metadata.v1.KindNames
+	16, // 16: rivven.metadata.v1.CreateTopic.assignments:type_name -> rivven.metadata.v1.Assignment
+	5,  // 17: rivven.metadata.v1.CreateTopic.settings:type_name -> rivven.metadata.v1.TopicSetting
+	1,  // 18: rivven.metadata.v1.CreateTopic.minimum_rule:type_name -> rivven.metadata.v1.MinimumRule
+	5,  // 19: rivven.metadata.v1.UpdateTopicConfig.set_settings:type_name -> rivven.metadata.v1.TopicSetting
+	16, // 20: rivven.metadata.v1.AddPartitions.assignments:type_name -> rivven.metadata.v1.Assignment
+	21, // 21: rivven.metadata.v1.UpdatePartitionLeader.leader:type_name -> rivven.metadata.v1.NodeGeneration
+	21, // 22: rivven.metadata.v1.UpdatePartitionISR.gained:type_name -> rivven.metadata.v1.NodeGeneration
+	21, // 23: rivven.metadata.v1.ReassignPartition.leader:type_name -> rivven.metadata.v1.NodeGeneration
+	2,  // 24: rivven.metadata.v1.CreateKind.type:type_name -> rivven.metadata.v1.KindType
+	26, // 25: rivven.metadata.v1.CreateKind.partitions:type_name -> rivven.metadata.v1.KindReplicas
+	10, // 26: rivven.metadata.v1.KindReplicas.replicas:type_name -> rivven.metadata.v1.KindReplica
+	10, // 27: rivven.metadata.v1.MoveKindPartition.replicas:type_name -> rivven.metadata.v1.KindReplica
+	10, // 28: rivven.metadata.v1.RepairKindPartition.replica:type_name -> rivven.metadata.v1.KindReplica
+	76, // 29: rivven.metadata.v1.Batch.commands:type_name -> google.protobuf.Any
+	3,  // 30: rivven.metadata.v1.NodeChanged.node:type_name -> rivven.metadata.v1.Node
+	50, // 31: rivven.metadata.v1.TopicChanged.topic:type_name -> rivven.metadata.v1.TopicView
+	6,  // 32: rivven.metadata.v1.PartitionChanged.partition:type_name -> rivven.metadata.v1.Partition
+	54, // 33: rivven.metadata.v1.KindChanged.kind:type_name -> rivven.metadata.v1.KindView
+	9,  // 34: rivven.metadata.v1.KindPartitionChanged.partition:type_name -> rivven.metadata.v1.KindPartition
+	76, // 35: rivven.metadata.v1.BatchApplied.results:type_name -> google.protobuf.Any
+	4,  // 36: rivven.metadata.v1.TopicView.topic:type_name -> rivven.metadata.v1.Topic
+	6,  // 37: rivven.metadata.v1.TopicView.partitions:type_name -> rivven.metadata.v1.Partition
+	50, // 38: rivven.metadata.v1.TopicList.topics:type_name -> rivven.metadata.v1.TopicView
+	7,  // 39: rivven.metadata.v1.KindView.kind:type_name -> rivven.metadata.v1.Kind
+	9,  // 40: rivven.metadata.v1.KindView.partitions:type_name -> rivven.metadata.v1.KindPartition
+	54, // 41: rivven.metadata.v1.KindList.kinds:type_name -> rivven.metadata.v1.KindView
+	3,  // 42: rivven.metadata.v1.NodeList.nodes:type_name -> rivven.metadata.v1.Node
+	11, // 43: rivven.metadata.v1.ConfigList.entries:type_name -> rivven.metadata.v1.ConfigEntry
+	3,  // 44: rivven.metadata.v1.Export.nodes:type_name -> rivven.metadata.v1.Node
+	4,  // 45: rivven.metadata.v1.Export.topics:type_name -> rivven.metadata.v1.Topic
+	6,  // 46: rivven.metadata.v1.Export.partitions:type_name -> rivven.metadata.v1.Partition
+	11, // 47: rivven.metadata.v1.Export.config:type_name -> rivven.metadata.v1.ConfigEntry
+	7,  // 48: rivven.metadata.v1.Export.kinds:type_name -> rivven.metadata.v1.Kind
+	9,  // 49: rivven.metadata.v1.Export.kind_partitions:type_name -> rivven.metadata.v1.KindPartition
+	77, // 50: rivven.metadata.v1.Export.coordination:type_name -> rivven.metadata.v1.Coordination
+	78, // 51: rivven.metadata.v1.Export.leases:type_name -> rivven.metadata.v1.Lease
+	79, // 52: rivven.metadata.v1.Export.claims:type_name -> rivven.metadata.v1.Claim
+	80, // 53: rivven.metadata.v1.Export.deleted_topics:type_name -> rivven.metadata.v1.DeletedTopic
+	67, // 54: rivven.metadata.v1.Export.transactions:type_name -> rivven.metadata.v1.UseTransactions
+	55, // [55:55] is the sub-list for method output_type
+	55, // [55:55] is the sub-list for method input_type
+	55, // [55:55] is the sub-list for extension type_name
+	55, // [55:55] is the sub-list for extension extendee
+	0,  // [0:55] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_metadata_metadata_proto_init() }
@@ -5492,18 +5609,18 @@ func file_ringactor_metadata_metadata_proto_init() {
 	}
 	file_ringactor_metadata_coordination_proto_init()
 	file_ringactor_metadata_tracking_proto_init()
-	file_ringactor_metadata_metadata_proto_msgTypes[9].OneofWrappers = []any{}
-	file_ringactor_metadata_metadata_proto_msgTypes[13].OneofWrappers = []any{}
-	file_ringactor_metadata_metadata_proto_msgTypes[15].OneofWrappers = []any{}
-	file_ringactor_metadata_metadata_proto_msgTypes[28].OneofWrappers = []any{}
-	file_ringactor_metadata_metadata_proto_msgTypes[36].OneofWrappers = []any{}
+	file_ringactor_metadata_metadata_proto_msgTypes[10].OneofWrappers = []any{}
+	file_ringactor_metadata_metadata_proto_msgTypes[14].OneofWrappers = []any{}
+	file_ringactor_metadata_metadata_proto_msgTypes[16].OneofWrappers = []any{}
+	file_ringactor_metadata_metadata_proto_msgTypes[29].OneofWrappers = []any{}
+	file_ringactor_metadata_metadata_proto_msgTypes[37].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_metadata_metadata_proto_rawDesc), len(file_ringactor_metadata_metadata_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   65,
+			NumMessages:   66,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

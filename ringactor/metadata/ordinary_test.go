@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -72,6 +73,83 @@ func TestOwnerWithTheHighestTokenStays(t *testing.T) {
 func TestSnapshotWithOwnersNeverChanges(t *testing.T) {
 	testGoldenSnapshot(t, "testdata/snapshot-v1-owners", func(t testing.TB) State {
 		w, _ := withOwners(t)
+		return w.state
+	})
+}
+
+func groupOf(w *world, index uint32) string {
+	return w.state.Kind("cart").Group(w.state.KindPartition("cart", index)).Name()
+}
+
+func predecessorsOf(w *world, index uint32) (groups []string) {
+	for _, p := range w.state.predecessors(w.state.Kind("cart"), w.state.KindPartition("cart", index)) {
+		groups = append(groups, p.Group)
+	}
+	return groups
+}
+
+func TestHandoverIsRecordedUntilTheSuccessorHasInherited(t *testing.T) {
+	w, group := withOwners(t)
+	w.must(&RecordOwner{Group: group, NodeId: 2, Token: 8, HandsOver: true})
+	w.must(&RecordOwner{Group: group, NodeId: 2, Token: 8, HasInherited: true}) // from the start of its service
+	w.must(&RecordOwner{Group: group, NodeId: 1, Token: 9, Resizable: true})
+	if got := predecessorsOf(w, 1); !slices.Equal(got, []string{group}) {
+		t.Errorf("during the handover, the predecessors are %v", got)
+	}
+	w.must(&RecordOwner{Group: group, NodeId: 1, Token: 9, HasInherited: true})
+	late := &RecordOwner{Group: group, NodeId: 2, Token: 8, HandsOver: true}
+	w.must(late)
+	if got := predecessorsOf(w, 1); got != nil {
+		t.Errorf("after the handover, the predecessors are %v", got)
+	}
+	for _, command := range []proto.Message{late, &ResizeKind{}} {
+		if level, _ := CommandLevel(command); level != featurelevel.Handovers {
+			t.Errorf("a node of level %d would have to apply %T", level, command)
+		}
+	}
+}
+
+// resized has a kind that has grown from two partitions to four, and whose new partition 3 is handed over.
+func resized(t testing.TB) (w *world, oldGroups []string) {
+	t.Helper()
+	w, _ = withOwners(t)
+	resize := &ResizeKind{Name: "cart", Id: w.state.Kind("cart").Id, Partitions: 4}
+	w.refused(ReasonInvalid, resize)
+	for index := range w.state.Kind("cart").Partitions {
+		oldGroups = append(oldGroups, groupOf(w, index))
+		w.must(&RecordOwner{Group: groupOf(w, index), NodeId: 2, Token: 9, Resizable: true})
+	}
+	w.must(resize)
+	w.must(&RecordOwner{Group: groupOf(w, 3), NodeId: 1, Token: 10, Resizable: true, HandsOver: true})
+	return w, oldGroups
+}
+
+func TestResizeReplacesAllGroups(t *testing.T) {
+	w, oldGroups := resized(t)
+	id := w.state.Kind("cart").Id
+	for _, group := range oldGroups {
+		w.refused(ReasonNotFound, &RecordOwner{Group: group, NodeId: 2, Token: 20})
+	}
+	if got := predecessorsOf(w, 2); !slices.Equal(got, oldGroups[:1]) {
+		t.Errorf("partition 2 of 4 has the predecessors %v, of %v", got, oldGroups)
+	}
+	w.refused(ReasonStaleVersion, &SettleKindPartition{Kind: "cart", Id: id, Version: 1})
+	w.must(&ResizeKind{Name: "cart", Id: id, Partitions: 4})
+	w.refused(ReasonInvalid, &ResizeKind{Name: "cart", Id: id})
+	shrink := &ResizeKind{Name: "cart", Id: id, Partitions: 1}
+	for index := range uint32(4) {
+		w.refused(ReasonStaleVersion, shrink)
+		w.must(&RecordOwner{Group: groupOf(w, index), NodeId: 1, Token: 11, Resizable: true, HasInherited: true})
+	}
+	w.must(shrink)
+	if got := predecessorsOf(w, 0); len(got) != 4 || w.state.KindPartitionCount() != 1 {
+		t.Errorf("after the shrink there are %d partitions, and the predecessors %v", w.state.KindPartitionCount(), got)
+	}
+}
+
+func TestSnapshotOfAResizedKindNeverChanges(t *testing.T) {
+	testGoldenSnapshot(t, "testdata/snapshot-v1-resized", func(t testing.TB) State {
+		w, _ := resized(t)
 		return w.state
 	})
 }

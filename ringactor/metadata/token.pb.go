@@ -81,8 +81,10 @@ func (x *IssueToken) GetEpoch() *BeginEpoch {
 type TokenIssued struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Token uint64                 `protobuf:"varint,1,opt,name=token,proto3" json:"token,omitempty"`
-	// The number of the kind's partitions, if it has one actor for each.
-	Partitions    uint32 `protobuf:"varint,2,opt,name=partitions,proto3" json:"partitions,omitempty"`
+	// The number of the kind's partitions, if it has one actor for each or if there are predecessors.
+	Partitions uint32 `protobuf:"varint,2,opt,name=partitions,proto3" json:"partitions,omitempty"`
+	// Feature level 13. The servers that may still run actors or hold messages for keys of the partition.
+	Predecessors  []*Predecessor `protobuf:"bytes,3,rep,name=predecessors,proto3" json:"predecessors,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -131,21 +133,107 @@ func (x *TokenIssued) GetPartitions() uint32 {
 	return 0
 }
 
+func (x *TokenIssued) GetPredecessors() []*Predecessor {
+	if x != nil {
+		return x.Predecessors
+	}
+	return nil
+}
+
+type Predecessor struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	NodeId  uint64                 `protobuf:"varint,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	Address string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
+	// The name of its group, which is another one after a resize.
+	Group string `protobuf:"bytes,3,opt,name=group,proto3" json:"group,omitempty"`
+	// How many partitions have it as a predecessor.
+	Successors    uint32 `protobuf:"varint,4,opt,name=successors,proto3" json:"successors,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Predecessor) Reset() {
+	*x = Predecessor{}
+	mi := &file_ringactor_metadata_token_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Predecessor) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Predecessor) ProtoMessage() {}
+
+func (x *Predecessor) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_metadata_token_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Predecessor.ProtoReflect.Descriptor instead.
+func (*Predecessor) Descriptor() ([]byte, []int) {
+	return file_ringactor_metadata_token_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Predecessor) GetNodeId() uint64 {
+	if x != nil {
+		return x.NodeId
+	}
+	return 0
+}
+
+func (x *Predecessor) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *Predecessor) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *Predecessor) GetSuccessors() uint32 {
+	if x != nil {
+		return x.Successors
+	}
+	return 0
+}
+
 // RecordOwner says which node runs the actor of a partition, in a kind with one actor for each. It changes nothing
 // unless the token is higher than that of the recorded owner. Feature level 12.
 type RecordOwner struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The name of the group.
-	Group         string `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
-	NodeId        uint64 `protobuf:"varint,2,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
-	Token         uint64 `protobuf:"varint,3,opt,name=token,proto3" json:"token,omitempty"`
+	Group  string `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	NodeId uint64 `protobuf:"varint,2,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	Token  uint64 `protobuf:"varint,3,opt,name=token,proto3" json:"token,omitempty"`
+	// Feature level 13. With one of these fields the command applies to all kinds of ordinary actors, and also if the
+	// token is that of the recorded owner.
+	//
+	// The node gives the partition up, and its successor must ask it for the waiting messages.
+	HandsOver bool `protobuf:"varint,4,opt,name=hands_over,json=handsOver,proto3" json:"hands_over,omitempty"`
+	// The node needs nothing more from its predecessors, and no later leader may ask them.
+	HasInherited bool `protobuf:"varint,5,opt,name=has_inherited,json=hasInherited,proto3" json:"has_inherited,omitempty"`
+	// The node's program stores and fences by key.
+	Resizable     bool `protobuf:"varint,6,opt,name=resizable,proto3" json:"resizable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RecordOwner) Reset() {
 	*x = RecordOwner{}
-	mi := &file_ringactor_metadata_token_proto_msgTypes[2]
+	mi := &file_ringactor_metadata_token_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -157,7 +245,7 @@ func (x *RecordOwner) String() string {
 func (*RecordOwner) ProtoMessage() {}
 
 func (x *RecordOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_token_proto_msgTypes[2]
+	mi := &file_ringactor_metadata_token_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -170,7 +258,7 @@ func (x *RecordOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordOwner.ProtoReflect.Descriptor instead.
 func (*RecordOwner) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_token_proto_rawDescGZIP(), []int{2}
+	return file_ringactor_metadata_token_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *RecordOwner) GetGroup() string {
@@ -194,6 +282,89 @@ func (x *RecordOwner) GetToken() uint64 {
 	return 0
 }
 
+func (x *RecordOwner) GetHandsOver() bool {
+	if x != nil {
+		return x.HandsOver
+	}
+	return false
+}
+
+func (x *RecordOwner) GetHasInherited() bool {
+	if x != nil {
+		return x.HasInherited
+	}
+	return false
+}
+
+func (x *RecordOwner) GetResizable() bool {
+	if x != nil {
+		return x.Resizable
+	}
+	return false
+}
+
+// ResizeKind replaces all partitions of a kind of ordinary actors by another number of new ones. It is refused unless
+// all owners are resizable, and while a partition is being handed over. Feature level 13.
+type ResizeKind struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Id            uint64                 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
+	Partitions    uint32                 `protobuf:"varint,3,opt,name=partitions,proto3" json:"partitions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResizeKind) Reset() {
+	*x = ResizeKind{}
+	mi := &file_ringactor_metadata_token_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResizeKind) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResizeKind) ProtoMessage() {}
+
+func (x *ResizeKind) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_metadata_token_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResizeKind.ProtoReflect.Descriptor instead.
+func (*ResizeKind) Descriptor() ([]byte, []int) {
+	return file_ringactor_metadata_token_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ResizeKind) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ResizeKind) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *ResizeKind) GetPartitions() uint32 {
+	if x != nil {
+		return x.Partitions
+	}
+	return 0
+}
+
 var File_ringactor_metadata_token_proto protoreflect.FileDescriptor
 
 const file_ringactor_metadata_token_proto_rawDesc = "" +
@@ -202,16 +373,35 @@ const file_ringactor_metadata_token_proto_rawDesc = "" +
 	"\n" +
 	"IssueToken\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x124\n" +
-	"\x05epoch\x18\x02 \x01(\v2\x1e.rivven.metadata.v1.BeginEpochR\x05epoch\"C\n" +
+	"\x05epoch\x18\x02 \x01(\v2\x1e.rivven.metadata.v1.BeginEpochR\x05epoch\"\x88\x01\n" +
 	"\vTokenIssued\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\x04R\x05token\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x02 \x01(\rR\n" +
-	"partitions\"R\n" +
+	"partitions\x12C\n" +
+	"\fpredecessors\x18\x03 \x03(\v2\x1f.rivven.metadata.v1.PredecessorR\fpredecessors\"v\n" +
+	"\vPredecessor\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12\x18\n" +
+	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x14\n" +
+	"\x05group\x18\x03 \x01(\tR\x05group\x12\x1e\n" +
+	"\n" +
+	"successors\x18\x04 \x01(\rR\n" +
+	"successors\"\xb4\x01\n" +
 	"\vRecordOwner\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\x04R\x06nodeId\x12\x14\n" +
-	"\x05token\x18\x03 \x01(\x04R\x05tokenB7Z5github.com/hupe1980/rivven-cluster/ringactor/metadatab\x06proto3"
+	"\x05token\x18\x03 \x01(\x04R\x05token\x12\x1d\n" +
+	"\n" +
+	"hands_over\x18\x04 \x01(\bR\thandsOver\x12#\n" +
+	"\rhas_inherited\x18\x05 \x01(\bR\fhasInherited\x12\x1c\n" +
+	"\tresizable\x18\x06 \x01(\bR\tresizable\"P\n" +
+	"\n" +
+	"ResizeKind\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x1e\n" +
+	"\n" +
+	"partitions\x18\x03 \x01(\rR\n" +
+	"partitionsB7Z5github.com/hupe1980/rivven-cluster/ringactor/metadatab\x06proto3"
 
 var (
 	file_ringactor_metadata_token_proto_rawDescOnce sync.Once
@@ -225,20 +415,23 @@ func file_ringactor_metadata_token_proto_rawDescGZIP() []byte {
 	return file_ringactor_metadata_token_proto_rawDescData
 }
 
-var file_ringactor_metadata_token_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_ringactor_metadata_token_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_ringactor_metadata_token_proto_goTypes = []any{
 	(*IssueToken)(nil),  // 0: rivven.metadata.v1.IssueToken
 	(*TokenIssued)(nil), // 1: rivven.metadata.v1.TokenIssued
-	(*RecordOwner)(nil), // 2: rivven.metadata.v1.RecordOwner
-	(*BeginEpoch)(nil),  // 3: rivven.metadata.v1.BeginEpoch
+	(*Predecessor)(nil), // 2: rivven.metadata.v1.Predecessor
+	(*RecordOwner)(nil), // 3: rivven.metadata.v1.RecordOwner
+	(*ResizeKind)(nil),  // 4: rivven.metadata.v1.ResizeKind
+	(*BeginEpoch)(nil),  // 5: rivven.metadata.v1.BeginEpoch
 }
 var file_ringactor_metadata_token_proto_depIdxs = []int32{
-	3, // 0: rivven.metadata.v1.IssueToken.epoch:type_name -> rivven.metadata.v1.BeginEpoch
-	1, // [1:1] is the sub-list for method output_type
-	1, // [1:1] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	5, // 0: rivven.metadata.v1.IssueToken.epoch:type_name -> rivven.metadata.v1.BeginEpoch
+	2, // 1: rivven.metadata.v1.TokenIssued.predecessors:type_name -> rivven.metadata.v1.Predecessor
+	2, // [2:2] is the sub-list for method output_type
+	2, // [2:2] is the sub-list for method input_type
+	2, // [2:2] is the sub-list for extension type_name
+	2, // [2:2] is the sub-list for extension extendee
+	0, // [0:2] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_metadata_token_proto_init() }
@@ -253,7 +446,7 @@ func file_ringactor_metadata_token_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_metadata_token_proto_rawDesc), len(file_ringactor_metadata_token_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   3,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

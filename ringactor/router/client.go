@@ -118,6 +118,7 @@ func ask(ctx context.Context, as *actor.ActorSystem, q *request) (proto.Message,
 // askRouter waits for the router's answer.
 func askRouter(ctx context.Context, as *actor.ActorSystem, q *request) (proto.Message, error) {
 	q.timeout = live.Remaining(ctx, DefaultTimeout)
+	q.defaultTimeout = live.Remaining(ctx, -1) == -1
 	q.timeout -= min(q.timeout/10, 100*time.Millisecond) // the router's answer says more than the end of ctx
 	if q.timeout <= 0 || ctx.Err() != nil {
 		return nil, fmt.Errorf("%w: the request to %s/%s was not sent: %w", partition.ErrUnavailable, q.kind, q.key, cmp.Or(ctx.Err(), context.DeadlineExceeded))

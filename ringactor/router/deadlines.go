@@ -63,7 +63,7 @@ func (r *router) onCancelled(ctx actor.Context, q *request) {
 		r.endWait(ctx, q.waiter, nil)
 	}
 	if r.deadlines.queue.Contains(q) {
-		q.sender = nil
+		q.sender, q.content = nil, nil // its caller knows, so it is no dead letter
 		r.fail(ctx, q, "it was cancelled")
 	}
 }

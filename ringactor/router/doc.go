@@ -13,7 +13,7 @@
 //   - The requests of one sender to one key are handled in their order. There is one exception: if the leader or the connection to it fails before the answer arrives, a request that
 //     changed nothing, such as a refused one, may be handled again behind later ones.
 //   - What waits is bounded ([Limits]); beyond, requests fail at once with CodeBusy.
-//   - Messages without a sender are delivered in the same way, and nobody is told the outcome.
+//   - Messages without a sender are delivered in the same way, and become a [partition.DeadLetter] if they are dropped.
 //
-// A key never ends: Stop and PoisonPill have no effect, and a watcher is never told that a key has terminated.
+// A key never ends: Stop and PoisonPill have no effect, and a watch is a dead letter.
 package router

@@ -9,8 +9,9 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/limitreport"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -24,6 +25,7 @@ type kindRoute struct {
 	usage      Limit
 	metrics    kindMetrics
 	partitions map[uint32]destination // those that got a request
+	resize     *resize                // nil unless requests wait for the routes from before a resize
 
 	lockedOut     *lockedOut // nil unless requests wait for locked keys
 	lastLockedOut int        // how many were sent again last time
@@ -65,20 +67,16 @@ func (k *kindRoute) accept(ctx actor.Context, q *request) {
 		}
 		return
 	}
-	if q.ofRuntime != nil && k.acceptOfRuntime(ctx, q) || k.joinsLine(ctx, q) {
+	if q.ofRuntime != nil && k.acceptOfRuntime(ctx, q) || k.joinsLine(ctx, q) || k.resize != nil {
 		return
 	}
 	to, failure := k.destination(q)
-	if failure == nil && !k.r.hasRoom(*to.waiting(), k.r.cfg.Limits.Partition, q) && !q.isDelivery() {
+	if failure == nil && !k.r.hasRoom(*to.waiting(), k.r.cfg.Limits.Partition, q) && !q.isDelivery() && !q.rerouted {
 		failure = busy(to.String(), *to.waiting())
 	}
 	if failure != nil {
 		k.r.finish(ctx, q, failure)
 		return
-	}
-	if q.droppedHeaderBytes > 0 && k.kind.GetType().IsOrdinary() {
-		k.r.largeHeaders.Dropped(actors.Of(ctx), k.name, false, q.droppedHeaderBytes)
-		q.droppedHeaderBytes = 0 // a request that is routed again counts once
 	}
 	q.to, q.lockedOut = to, nil
 	to.waiting().add(q)
@@ -95,6 +93,10 @@ func (k *kindRoute) destination(q *request) (destination, *partition.Failed) {
 		return nil, failed(partition.CodeInvalid, "the keys of kind %q are %s, which take messages only: use ringactor.Request, also to read", k.name, k.sortOfActors())
 	case len(q.id) > 0 && k.kind.GetType().IsOrdinary():
 		return nil, failed(partition.CodeInvalid, "the keys of kind %q are ordinary actors, which remember no request ids: send the request without one", k.name)
+	case q.headers.Bytes() > protocol.MaxHeaderBytes && k.kind.GetType().IsOrdinary():
+		limitreport.Counter(k.r.metrics.source, k.name, "headers").Add(1)
+		return nil, failed(partition.CodeTooLarge, "the headers of a message to kind %q have %d bytes: want at most %d",
+			k.name, q.headers.Bytes(), protocol.MaxHeaderBytes)
 	}
 	index := q.index
 	switch {
@@ -172,6 +174,8 @@ func (k *kindRoute) whyWaiting(q *request) string {
 		return fmt.Sprintf("its actor on node %d did not answer in time", q.sentTo)
 	case q.to != nil:
 		return q.to.whyWaiting()
+	case k.resize != nil:
+		return fmt.Sprintf("kind %q is being resized", k.name)
 	case k.r.table == nil:
 		return "this node has not loaded the metadata yet"
 	case k.announced():
@@ -228,8 +232,12 @@ func (r *router) onTable(ctx actor.Context, m *Table) {
 // update applies the kind's record in the metadata. A kind with another id has other groups, so the routes to the old groups are discarded.
 func (k *kindRoute) update(ctx actor.Context, kind *metadata.Kind) {
 	if k.kind.GetId() == kind.GetId() {
-		before := k.layout
+		before, isResized := k.layout, k.kind.GetResizedAt() != kind.GetResizedAt()
 		k.setKind(kind)
+		if isResized || k.resize != nil {
+			k.beginResize(ctx)
+			return
+		}
 		if k.dropRepaired(ctx); k.layout != before {
 			k.followSplits(ctx)
 		}
@@ -239,6 +247,7 @@ func (k *kindRoute) update(ctx actor.Context, kind *metadata.Kind) {
 		k.r.dropRoute(k.partitions[index].groupName())
 	}
 	clear(k.partitions)
+	k.resize = nil
 	k.setKind(kind)
 	k.metrics = newKindMetrics(k.r.metrics.source, kind)
 	for _, q := range k.open() {

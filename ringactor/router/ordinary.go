@@ -23,6 +23,8 @@ const (
 	confirmLeaderAfter = time.Second
 	// abandonAfter is how long answers of a deposed leader are awaited.
 	abandonAfter = ordinary.Grace + time.Second
+	// endOfStreamWait is how long a server that may have given its partition up has to say which requests it has got.
+	endOfStreamWait = 2 * time.Second
 )
 
 // abandon is the timer after which the requests that were delivered before a stream fail.
@@ -52,6 +54,18 @@ func (p *partitionRoute) checkHearsay(ctx actor.Context, by, leader uint64) {
 		p.probe(ctx, leader)
 	}
 	p.probeThrough(ctx, by, leader)
+}
+
+// hasUnconfirmed reports whether requests were sent that the server has neither confirmed nor refused.
+func (p *partitionRoute) hasUnconfirmed() bool {
+	return slices.ContainsFunc(p.open, func(q *request) bool { return q.ambiguous && !q.answered })
+}
+
+// awaitsEndOfStream reports whether it is too early for a new stream. After a planned move, the last replies of the old
+// leader may arrive later than the news of its successor. The next check asks again.
+func (p *partitionRoute) awaitsEndOfStream(term uint64) bool {
+	return p.kind.resize != nil ||
+		term != p.term && p.leader != nil && p.hasUnconfirmed() && p.silence() < endOfStreamWait
 }
 
 // leaveTerm fails the requests that the leader of the last term may have received.
@@ -101,12 +115,21 @@ func (p *partitionRoute) onOrdinaryReplies(ctx actor.Context, node uint64, m *du
 		p.onLeaderAlive(ctx)
 		p.noteEcho(m.GetEchoUs(), p.heard)
 	}
+	if p.r.onHandedOverReplies(ctx, node, m); m.GetStream() == 0 {
+		return
+	}
+	defer p.kind.continueResize(ctx)
+	p.failLostRefusals(ctx, node, m.GetLastRefused())
 	now := p.r.env.Boot()
 	for _, reply := range m.GetReplies() {
 		switch number := reply.GetNumber(); {
+		case reply.GetHandsOver():
+			p.followHandover(node)
+		case reply.GetExtensionMs() > 0:
+			p.r.extend(ctx, p.delivered[number], reply)
 		case reply.GetFailed().GetCode() == partition.CodeNoLeader:
 			if current {
-				p.onStreamEnded(ctx, number)
+				p.onStreamEnded(ctx, number, reply.GetNeverDelivered())
 				current = false
 			}
 		case reply.GetFailed() == nil && reply.GetMessage() == nil:
@@ -121,6 +144,19 @@ func (p *partitionRoute) onOrdinaryReplies(ctx actor.Context, node uint64, m *du
 				q.answerHeaders = reply.GetHeaders()
 				p.r.finishAt(ctx, q, answerOf(reply), now)
 			}
+		}
+	}
+}
+
+// failLostRefusals ends the messages whose replies were lost with a connection, if a refusal was among those. The next
+// confirmation would otherwise count them all as delivered.
+func (p *partitionRoute) failLostRefusals(ctx actor.Context, node, lastRefused uint64) {
+	if len(p.open) == 0 || p.open[0].number > lastRefused {
+		return
+	}
+	for _, q := range slices.Clone(p.open) {
+		if q.number <= lastRefused && q.sender == nil && q.ambiguous && !q.answered && q.sentTo == node {
+			p.r.fail(ctx, q, "its actor's node has refused messages, and the list of those was lost")
 		}
 	}
 }
@@ -145,9 +181,9 @@ func (p *partitionRoute) confirm(ctx actor.Context, node, upTo uint64, now time.
 
 // onStreamEnded looks for the leader, after a server has said that the present stream delivers no
 // request from a number on.
-func (p *partitionRoute) onStreamEnded(ctx actor.Context, from uint64) {
+func (p *partitionRoute) onStreamEnded(ctx actor.Context, from uint64, neverDelivered bool) {
 	for _, q := range p.open {
-		if q.number >= from && q.firstStream == p.stream {
+		if q.number >= from && (q.firstStream == p.stream || neverDelivered) {
 			q.ambiguous = false
 		}
 	}

@@ -103,7 +103,7 @@ func (p *partitionRoute) add(ctx actor.Context, q *request) {
 
 // send sends the requests that were not sent in the present stream, as far as the limits allow.
 func (p *partitionRoute) send(ctx actor.Context) {
-	if len(p.open) == 0 {
+	if len(p.open) == 0 || p.kind.resize != nil {
 		return
 	}
 	if p.isOrdinary {
@@ -185,6 +185,7 @@ func (p *partitionRoute) markSent(q *request, traced *actors.Traces, now time.Du
 	}
 	if p.isOrdinary {
 		sent.Headers = q.headers
+		sent.DefaultTimeout = q.defaultTimeout && q.sender != nil
 	}
 	traced.Add(q.number, q.trace)
 	p.inFlightBytes += q.bytes
@@ -200,6 +201,9 @@ func (p *partitionRoute) markSent(q *request, traced *actors.Traces, now time.Du
 
 // connect begins a stream to a leader with all requests that are not answered.
 func (p *partitionRoute) connect(ctx actor.Context, leader *consensus.Peer, term uint64) {
+	if p.isOrdinary && p.awaitsEndOfStream(term) {
+		return
+	}
 	if p.isOrdinary && term != p.term {
 		p.leaveTerm(ctx)
 	}

@@ -2,12 +2,15 @@ package router
 
 import (
 	"strings"
+	"sync/atomic"
 
 	"github.com/asynkron/protoactor-go/actor"
+	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/pubsub"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/deadletters"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
 
@@ -19,12 +22,13 @@ func Register(as *actor.ActorSystem) {
 	if first := pubsub.Register(as); !first {
 		return // the resolver of an earlier node finds the new router, too
 	}
+	warned := new(atomic.Bool)
 	as.ProcessRegistry.RegisterAddressResolver(func(pid *actor.PID) (actor.Process, bool) {
 		kind, ok := strings.CutPrefix(pid.Address, actors.KindAddressPrefix)
 		if !ok || kind == "" {
 			return nil, false
 		}
-		return &process{system: as, kind: kind, router: as.NewLocalPID(actors.NameRouter)}, true
+		return &process{system: as, kind: kind, router: as.NewLocalPID(actors.NameRouter), warned: warned}, true
 	})
 }
 
@@ -33,6 +37,7 @@ type process struct {
 	system *actor.ActorSystem
 	kind   string
 	router *actor.PID
+	warned *atomic.Bool // the system has logged a watch of a key
 }
 
 // SendUserMessage hands a message to the router. It encodes the message in the sender's turn, which spares the router the work.
@@ -51,6 +56,8 @@ func (p *process) SendUserMessage(pid *actor.PID, message any) {
 	if failure != nil {
 		if sender != nil {
 			p.system.Root.Send(sender, failure)
+		} else {
+			deadletters.Publish(p.system, p.kind, pid.Id, content, failure)
 		}
 		return
 	}
@@ -64,14 +71,28 @@ func (p *process) SendUserMessage(pid *actor.PID, message any) {
 		}
 		router.SendUserMessage(p.router, envelope)
 	case sender != nil:
-		p.system.Root.Send(sender, failed(partition.CodeUnavailable, "the request to %s/%s had no effect: this node is starting or stopping", p.kind, pid.Id))
+		p.system.Root.Send(sender, p.notRunning(pid))
 	default:
-		p.system.DeadLetter.SendUserMessage(pid, message)
+		deadletters.Publish(p.system, p.kind, pid.Id, content, p.notRunning(pid))
 	}
 }
 
-// SendSystemMessage ignores Stop and Watch: a key never ends, so a watcher has nothing to be told.
-func (p *process) SendSystemMessage(*actor.PID, any) {}
+func (p *process) notRunning(pid *actor.PID) *partition.Failed {
+	return failed(partition.CodeUnavailable, "the request to %s/%s had no effect: this node is starting or stopping", p.kind, pid.Id)
+}
+
+// SendSystemMessage reports a watch as a mistake: a key never ends, so its watcher would wait for ever.
+func (p *process) SendSystemMessage(pid *actor.PID, message any) {
+	watch, ok := message.(*actor.Watch)
+	if !ok {
+		return
+	}
+	const advice = "a key never ends, so it can't be watched: watch the ctx.Self() of its actor instead"
+	deadletters.Publish(p.system, p.kind, pid.Id, watch, failed(partition.CodeInvalid, advice))
+	if sys, ok := actors.From(p.system); ok && p.warned.CompareAndSwap(false, true) {
+		sys.Log().Named("ordinary").Warn(advice, zap.String("kind", p.kind), zap.String("watcher", watch.GetWatcher().GetId()))
+	}
+}
 
 // Stop does nothing.
 func (p *process) Stop(*actor.PID) {}

@@ -85,6 +85,7 @@ func (p *partitionRoute) onLeaderReached(ctx actor.Context, via uint64, m *durab
 	case p.leader != nil && via == p.relay.via && m.GetTerm() == p.term:
 		p.onLeaderAlive(ctx)
 		p.resendOverdue(ctx)
+	case p.isOrdinary && p.awaitsEndOfStream(m.GetTerm()):
 	case p.search.rounds > 0 && m.GetTerm() >= p.term:
 		p.leader = m.GetLeader()
 		if p.relay.via = via; !slices.Contains(p.relay.used, via) {

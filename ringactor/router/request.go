@@ -15,6 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/pacing/clientsession"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/loadshedding"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/priority"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/deadletters"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
@@ -50,6 +51,7 @@ type request struct {
 	modulus   uint32                // see durable.Request
 
 	idOnlyForChanges bool // see [WithFirstAttemptID]
+	defaultTimeout   bool // the caller has named no timeout
 	principal        string
 	headers          protocol.Headers // only ordinary actors get them
 
@@ -68,8 +70,8 @@ type request struct {
 	answered bool
 	// ambiguous is true if the request may have taken effect, although there is no answer.
 	ambiguous bool
-	// droppedHeaderBytes is the size of headers that were too large to keep. The loss is reported once the kind is known to be ordinary.
-	droppedHeaderBytes int
+	// rerouted is true if it was accepted for a partition that a resize has replaced.
+	rerouted bool
 
 	// Of a message.
 	firstStream, stream uint64        // in which it was sent first and last, 0 if it never was
@@ -151,5 +153,14 @@ func failed(code partition.Code, format string, args ...any) *partition.Failed {
 	return &partition.Failed{Code: code, Message: strings.ToValidUTF8(fmt.Sprintf(format, args...), "?")}
 }
 
-// IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
-func (*request) IgnoreDeadLetterLogging() {}
+// Undelivered is called if the router has stopped before it got a request without a sender.
+func (q *request) Undelivered(system *actor.ActorSystem) {
+	q.publishDeadLetter(system, q.unanswered("the node is stopping"))
+}
+
+// publishDeadLetter reports the failure of an app's message that has no sender, unless a handler has caused it.
+func (q *request) publishDeadLetter(system *actor.ActorSystem, why *partition.Failed) {
+	if q.content != nil && q.ofRuntime == nil && !q.replied {
+		deadletters.PublishPacked(system, q.kind, q.key, q.content, why)
+	}
+}

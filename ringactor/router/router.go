@@ -20,7 +20,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/pubsub"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/watch"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/limitreport"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/router/internal/relaypb"
 )
@@ -37,17 +36,17 @@ type router struct {
 	metrics instruments
 	tracer  actors.Tracer
 
-	largeHeaders limitreport.Headers
-
 	*memory
-	kinds     map[string]*kindRoute
-	groups    map[string]*partitionRoute  // of kinds with actors, by the name of the group
-	usage     Limit                       // of all requests that are not answered yet
-	byClass   [loadshedding.Classes]Limit // the same for each class of timeouts
-	deadlines deadlines
-	deferred  deferred
-	drainer   *actor.PID // waits for the answer to [Drain]
-	calls     vitals.Calls
+	kinds  map[string]*kindRoute
+	groups map[string]*partitionRoute // of kinds with actors, by the name of the group
+	// handedOver has the delivered requests that a successor of their server may answer, by number.
+	handedOver map[uint64]*request
+	usage      Limit                       // of all requests that are not answered yet
+	byClass    [loadshedding.Classes]Limit // the same for each class of timeouts
+	deadlines  deadlines
+	deferred   deferred
+	drainer    *actor.PID // waits for the answer to [Drain]
+	calls      vitals.Calls
 
 	returnPaths []returnPath // oldest first
 	hub         *actor.PID   // nil until there is a watcher
@@ -77,7 +76,15 @@ type graceEnded struct{}
 
 func newRouter(cfg Config, kept *memory) *router {
 	cfg.Incarnation = max(cfg.Incarnation, kept.generation)
-	return &router{cfg: cfg, memory: kept, kinds: map[string]*kindRoute{}, groups: map[string]*partitionRoute{}, flush: &flush{}, deferred: deferred{byToken: map[string][]*waiter{}}}
+	return &router{
+		cfg:        cfg,
+		memory:     kept,
+		kinds:      map[string]*kindRoute{},
+		groups:     map[string]*partitionRoute{},
+		handedOver: map[uint64]*request{},
+		flush:      &flush{},
+		deferred:   deferred{byToken: map[string][]*waiter{}},
+	}
 }
 
 // Receive handles one message.
@@ -142,6 +149,8 @@ func (r *router) Receive(ctx actor.Context) {
 		m.partition.onCheck(ctx, m)
 	case *abandon:
 		m.partition.onAbandon(ctx, m)
+	case *resize:
+		m.kind.endResize(ctx, m)
 	case *actors.PeerDown:
 		if m.Peer != nil {
 			r.leaderLost(ctx, m.Peer.NodeID)
@@ -172,6 +181,8 @@ func (r *router) onAnswer(ctx actor.Context, node uint64, message any) {
 	case *durable.Replies:
 		if p := r.groups[m.GetGroup()]; p != nil {
 			p.onReplies(ctx, node, m)
+		} else {
+			r.onHandedOverReplies(ctx, node, m)
 		}
 	case *durable.Redirect:
 		if p := r.groups[m.GetGroup()]; p != nil {
@@ -194,14 +205,14 @@ func (r *router) leaderLost(ctx actor.Context, node uint64) {
 // accept takes a request of this node.
 func (r *router) accept(ctx actor.Context, q *request) {
 	if q.timeout <= 0 {
-		q.timeout = DefaultTimeout
+		q.timeout, q.defaultTimeout = DefaultTimeout, true
 	}
 	q.number = r.next()
 	q.arrived = r.env.Boot()
 	q.deadline = q.arrived + min(q.timeout, maxTimeout)
 	q.class = loadshedding.ClassOf(q.timeout)
-	q.headers, q.droppedHeaderBytes = q.headers.WithinLimit()
-	q.bytes = len(q.content.GetValue()) + len(q.key) + len(q.id) + len(q.trace.Baggage()) + len(q.principal) + q.headers.Bytes()
+	q.bytes = len(q.content.GetValue()) + len(q.key) + len(q.id) + len(q.trace.Baggage()) + len(q.principal)
+	q.bytes += min(q.headers.Bytes(), protocol.MaxHeaderBytes) // a durable kind ignores more, and others refuse them
 	q.route = r.route(q.kind)
 	if over := r.overLimit(q); over != nil {
 		q.route.metrics.count(over.GetCode())
@@ -246,6 +257,9 @@ func (r *router) finish(ctx actor.Context, q *request, answer proto.Message) {
 // finishAt is finish for a caller that knows the time. Reading the clock is a system call.
 func (r *router) finishAt(ctx actor.Context, q *request, answer proto.Message, now time.Duration) {
 	r.deadlines.queue.Remove(q)
+	if q.delivered {
+		delete(r.handedOver, q.number)
+	}
 	r.usage.remove(q)
 	r.reportUsage()
 	r.byClass[q.class].remove(q)
@@ -283,6 +297,8 @@ func (r *router) respond(ctx actor.Context, q *request, answer proto.Message) {
 		ctx.Send(q.sender, answer)
 	} else if failure, _ := answer.(*partition.Failed); failure.GetCode() == partition.CodePanicked {
 		boundary.TestOf(ctx.ActorSystem()).Panicked(boundary.Panic{Actor: boundary.Actor{Kind: q.kind, Key: q.key}, Text: failure.GetMessage()})
+	} else if failure != nil {
+		q.publishDeadLetter(ctx.ActorSystem(), failure)
 	}
 }
 

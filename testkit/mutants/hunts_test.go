@@ -20,6 +20,7 @@ var huntingTests = map[string]string{
 	"expiry":          "TestExpiryAcrossChains",
 	"fills":           "TestFills",
 	"gaps":            "TestGaps",
+	"handovers":       "TestHandovers",
 	"holds":           "TestTransactionsWaitForAHold",
 	"indexes":         "TestIndexes",
 	"logbackups":      "TestLogBackups",

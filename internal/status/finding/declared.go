@@ -634,4 +634,13 @@ var (
 			Description: "While other replicas are away, the loss of one disk can cost acknowledged writes.",
 		},
 	})
+	ActorBlocked = declare(Type{
+		Cause: "actor_blocked", ExitCode: 84,
+		Summary: "an ordinary actor doesn't return from a message, or doesn't stop",
+		Link:    "cluster/ordinary-actors.md#when-an-actor-blocks",
+		Alert: &Alert{
+			Name: "RivvenOrdinaryActorBlocked", For: time.Minute,
+			Description: "The messages to its keys wait, and are dropped once its mailbox is full.",
+		},
+	})
 )

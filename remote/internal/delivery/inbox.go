@@ -319,7 +319,9 @@ func (in *Inbox) onWatch(target *inTarget, sender *actor.PID) {
 	watcher := in.watcher(sender)
 	_, found := c.system.ProcessRegistry.GetLocal(id)
 	why := actor.TerminatedReason_NotFound
-	if found && addressable(id) {
+	if found && in.frame.Reason == wire.WatchRepeated && in.peer.watches.hasEnded(watcher.Id, id) {
+		why = actor.TerminatedReason_AddressTerminated
+	} else if found && addressable(id) {
 		if in.peer.watches.addIn(watcher.Id, id, c.limits.Watches) {
 			c.deliverSystem(id, &actor.Watch{Watcher: watcher})
 			return

@@ -149,7 +149,8 @@ func (t *Table) RefuseAll() {
 	}
 }
 
-// MarkUnreachable sends what waits for the peer to dead letters, refuses new messages, and ends the watches. Datagrams are not affected.
+// MarkUnreachable sends what waits for the peer to dead letters, refuses new messages, and ends the watches in both
+// directions. Datagrams are not affected.
 func (p *Peer) MarkUnreachable(why DropReason) {
 	for class := actors.Class(0); class < actors.Classes; class++ {
 		if class != actors.Datagram {
@@ -157,6 +158,9 @@ func (p *Peer) MarkUnreachable(why DropReason) {
 		}
 	}
 	p.EndWatches()
+	if why != dropStopping { // the peer learns of a stop from its connections
+		p.EndIncomingWatches()
+	}
 }
 
 // RefuseClass sends what waits in one class to dead letters and refuses new messages.
@@ -173,11 +177,20 @@ func (p *Peer) EndWatches() {
 	}
 }
 
-// DropIncomingWatches removes the watches that the peer holds on actors of this node.
-func (p *Peer) DropIncomingWatches() {
-	for _, w := range p.watches.takeIncoming() {
+// EndIncomingWatches removes the watches that the peer holds on actors of this node. When the peer repeats them, it is
+// answered with AddressTerminated.
+func (p *Peer) EndIncomingWatches() {
+	ended := p.watches.takeIncoming()
+	p.watches.noteEnded(ended, p.core.limits.Watches)
+	for _, w := range ended {
 		p.core.deliverSystem(w.target, &actor.Unwatch{Watcher: actor.NewPID(p.Address, w.watcher)})
 	}
+}
+
+// DropIncomingWatches removes the watches of a process that has ended.
+func (p *Peer) DropIncomingWatches() {
+	p.EndIncomingWatches()
+	p.watches.forgetEnded()
 }
 
 // needConnection asks the actor "remote" for a connection, from any goroutine.
@@ -250,7 +263,8 @@ type ConnectionNeeded struct {
 // RepeatWatches sends every watch again, because the peer may have lost it, or its answer may have been lost.
 func (p *Peer) RepeatWatches() {
 	for _, w := range p.watches.outgoing(false) {
-		p.Enqueue(actors.Default, wire.Item{Kind: uint8(wire.Frame_WATCH), Target: w.who, Sender: p.core.system.NewLocalPID(w.watcher)})
+		watcher := p.core.system.NewLocalPID(w.watcher)
+		p.Enqueue(actors.Default, wire.Item{Kind: uint8(wire.Frame_WATCH), Target: w.who, Sender: watcher, Reason: wire.WatchRepeated})
 	}
 }
 

@@ -10,10 +10,16 @@ import (
 
 // watches holds the watches between this node and one peer. They outlive connections. After a reconnect the watcher's node repeats them,
 // and the other node answers if a target has ended meanwhile.
+//
+// It also answers so if it has given the watcher's node up meanwhile. Say that a session on a frozen node and a room
+// elsewhere watch each other. The room gets Terminated and forgets the session. If the session's watch went on, it would
+// believe for ever that it is still in the room.
 type watches struct {
 	mu  sync.Mutex
 	out map[watchKey]*actor.PID // targets at the peer, as the local watcher addressed them
 	in  map[watchKey]struct{}   // watches of the peer on local actors
+	// ended has the peer's watches from when this node gave it up. The peer may not know of that, and repeats them.
+	ended map[watchKey]struct{}
 }
 
 type watchKey struct{ watcher, target string }
@@ -71,6 +77,7 @@ func (w *watches) addIn(watcher, target string, limit int) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	key := watchKey{watcher, target}
+	delete(w.ended, key)
 	if _, known := w.in[key]; !known && len(w.in) >= limit {
 		return false
 	}
@@ -85,6 +92,32 @@ func (w *watches) removeIn(watcher, target string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	delete(w.in, watchKey{watcher, target})
+}
+
+// hasEnded reports whether a watch of the peer was ended here, and has not been made anew since.
+func (w *watches) hasEnded(watcher, target string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	_, ended := w.ended[watchKey{watcher, target}]
+	return ended
+}
+
+// noteEnded remembers ended watches of the peer. At the limit it forgets those of earlier times.
+func (w *watches) noteEnded(keys []watchKey, limit int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if len(keys) > 0 && (w.ended == nil || len(w.ended)+len(keys) > limit) {
+		w.ended = make(map[watchKey]struct{}, len(keys))
+	}
+	for _, key := range keys {
+		w.ended[key] = struct{}{}
+	}
+}
+
+func (w *watches) forgetEnded() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.ended = nil
 }
 
 func (w *watches) takeIncoming() []watchKey {

@@ -167,9 +167,6 @@ func (m *mainConn) onFailed(ctx actor.Context, out *outgoingConn, err error) {
 		s.peer.RefuseClass(actors.Datagram, delivery.DropUnreachable)
 	}
 	s.peer.FailRequests()
-	if s.incoming[transport.KindMain].conn == nil {
-		s.peer.DropIncomingWatches()
-	}
 	if s.drainer.active || blockedHere(err) && s.core.BlockedError(s.core.NodeOf(s.peer)) != nil {
 		out.stopDialing()
 		return

@@ -376,7 +376,7 @@ func (s *session) onBlockListGrown(ctx actor.Context) {
 	s.giveUpBlocked()
 	s.resolver.answer(ctx, nil, refusal)
 	s.peer.FailRequests()
-	s.peer.DropIncomingWatches()
+	s.peer.EndIncomingWatches()
 	if out := &s.outgoing[transport.KindMain]; out.phase == PhaseWaiting {
 		out.setPhase(PhaseIdle)
 	}

@@ -184,7 +184,7 @@ type Item struct {
 	Headers map[string]string
 	Size    uint32 // of the message's bytes
 	Kind    uint8  // a Frame_Kind
-	Reason  uint8  // an actor.TerminatedReason
+	Reason  uint8  // an actor.TerminatedReason, or WatchRepeated
 }
 
 // encoded is a message that is not a protobuf message, with its bytes.
@@ -277,6 +277,11 @@ func (e *Encoder) AppendBody(dst []byte, it *Item) ([]byte, error) {
 		dst = e.appendSender(dst, it.Sender)
 	}
 	switch kind {
+	case Frame_WATCH:
+		if it.Reason == 0 {
+			return dst, nil
+		}
+		return appendNumber(dst, fieldReason, uint32(it.Reason)), nil
 	case Frame_TERMINATED:
 		return appendNumber(dst, fieldReason, uint32(it.Reason)), nil
 	case Frame_HEARTBEAT:
@@ -485,3 +490,6 @@ const (
 func Transient(id string) bool {
 	return strings.HasPrefix(id, futurePrefix) || strings.HasPrefix(id, AskPrefix)
 }
+
+// WatchRepeated is the reason in a WATCH frame that repeats a watch after a reconnect.
+const WatchRepeated = 1

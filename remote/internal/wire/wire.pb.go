@@ -25,7 +25,7 @@ type Frame_Kind int32
 
 const (
 	Frame_MESSAGE    Frame_Kind = 0
-	Frame_WATCH      Frame_Kind = 1 // target is watched by sender
+	Frame_WATCH      Frame_Kind = 1 // target is watched by sender; reason 1 says that the watch is repeated
 	Frame_UNWATCH    Frame_Kind = 2 // target is no longer watched by sender
 	Frame_TERMINATED Frame_Kind = 3 // sender, which is watched by target, has ended for the given reason
 	Frame_STOP       Frame_Kind = 4 // target must stop

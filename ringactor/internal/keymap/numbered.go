@@ -21,3 +21,16 @@ func PartitionOrNumberOf(key string, partitions uint32) uint32 {
 	}
 	return PartitionOf(key, partitions)
 }
+
+// Overlapping returns the partitions of a kind with otherCount partitions that share keys with a partition of the same
+// kind with count partitions. For example, the keys of partition 1 of 6 are in the partitions 1, 7, 13 and 19 of 24.
+func Overlapping(index, count, otherCount uint32) (others []uint32) {
+	step := max(count, 1) // becomes the greatest common divisor
+	for rest := otherCount; rest > 0; {
+		step, rest = rest, step%rest
+	}
+	for other := index % step; other < otherCount; other += step {
+		others = append(others, other)
+	}
+	return others
+}

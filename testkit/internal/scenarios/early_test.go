@@ -140,12 +140,15 @@ func TestScenarioHeadersReachOrdinaryActors(t *testing.T) {
 	})
 	// The actor answers with the request's text and its header, joined into one header.
 	largest := strings.Repeat("x", 64<<10-48-len("tenant"))
-	cases := []struct{ name, prefix, tenant, want string }{
-		{"small headers arrive", "of ", "acme", "of acme"},
-		{"headers need not be UTF-8", "of ", "\xff", "of \xff"},
-		{"headers at the limit arrive", "", largest, largest},
-		{"a message beyond the limit arrives without headers", "of ", largest + "x", "of "},
-		{"a reply beyond the limit arrives without headers", "x", largest, ""},
+	cases := []struct {
+		prefix, tenant, want string
+		failure              partition.Code
+	}{
+		{prefix: "of ", tenant: "acme", want: "of acme"},
+		{prefix: "of ", tenant: "\xff", want: "of \xff"},
+		{tenant: largest, want: largest},
+		{prefix: "of ", tenant: largest + "x", failure: partition.CodeTooLarge},
+		{prefix: "x", tenant: largest, failure: partition.CodeUnknownOutcome}, // the reply has too many
 	}
 	kinds := []ringactor.Kind{ringactor.Actors("keyed", props), ringactor.Singleton("single", props), ringactor.PerPartition("each", 3, props)}
 	play(t, testkit.Scenario{Kinds: kinds}, func(w *testkit.World) {
@@ -169,8 +172,9 @@ func TestScenarioHeadersReachOrdinaryActors(t *testing.T) {
 						}
 					})
 					w.RunUntil(func() bool { return answer != nil }, 15*time.Second)
-					_, isReply := answer.(*wrapperspb.StringValue)
-					w.Require(c.name, isReply && header == c.want, "%s answers %v with the header %.20q", k.Name, answer, header)
+					failure, _ := answer.(*partition.Failed)
+					ok := answer != nil && header == c.want && failure.GetCode() == c.failure
+					w.Require("headers arrive, or the message is refused", ok, "%s answers %v with the header %.20q", k.Name, answer, header)
 				}
 			}
 		}

@@ -227,7 +227,7 @@ func TestScenarioPerPartitionNeverOverlapsInPlannedMoves(t *testing.T) {
 
 		first, group := s.latest[0], w.View().Table().Kind(s.kind.Name).Group(w.View().Table().KindPartition(s.kind.Name, 0)).Name()
 		_, err := consensus.Reply[*consensus.LeadershipTransferred](first.node.Ask(actors.RaftName(group), &consensus.TransferLeadership{}, 5*time.Second))
-		w.RunFor(time.Second)
+		w.RunFor(2 * time.Second)
 		w.Require("an operator moves an actor", err == nil && s.latest[0].node != first.node, "%v, %+v", err, s.latest[0])
 
 		drained := s.latest[1].node

@@ -150,7 +150,7 @@ func (a kindCommands) update(o *command.Connection) *cobra.Command {
 	var update client.KindUpdate
 	var autoSplit bool
 	c := &cobra.Command{
-		Use: "update NAME", Short: "Change the replicas of a kind, its splitting, or the types it accepts", Args: cobra.ExactArgs(1),
+		Use: "update NAME", Short: "Change the replicas of a kind, its partitions, or the types it accepts", Args: cobra.ExactArgs(1),
 		Long: `Change the number of replicas of each partition of a kind while it runs. The
 command returns at once; "wait" returns when the partitions have them. With
 fewer nodes than replicas, a partition has one on each node. The number in the
@@ -158,6 +158,9 @@ app's code counts only when the kind is created.
 
 With --auto-split, the partitions of a durable kind split when they are large or
 busy. --auto-split=false ends that.
+
+--partitions resizes a kind of ordinary actors that has the option Resizable.
+All its actors stop and start again, and their messages wait meanwhile.
 
 A node doesn't serve a kind if its program would misread the stored data, as
 after a field was renamed. --accept-types lets the nodes that run such a program
@@ -167,8 +170,8 @@ now serve it anyway. Renamed fields then read as zero, so save a backup first.`,
 		if c.Flags().Changed("auto-split") {
 			update.AutoSplit = &autoSplit
 		}
-		if update.ReplicationFactor == 0 && (update.AutoSplit == nil && !update.AcceptTypes || c.Flags().Changed("replicas")) {
-			return command.Usage("give the number of replicas with --replicas, at least 1, or give --auto-split or --accept-types")
+		if update == (client.KindUpdate{}) || update.ReplicationFactor == 0 && c.Flags().Changed("replicas") {
+			return command.Usage("give the number of replicas with --replicas, at least 1, or give --partitions, --auto-split or --accept-types")
 		}
 		kind, err := cluster.UpdateKind(ctx, args[0], update)
 		if err != nil {
@@ -177,6 +180,9 @@ now serve it anyway. Renamed fields then read as zero, so save a backup first.`,
 		return a.Print(kind, func(b *bytes.Buffer) {
 			if update.ReplicationFactor != 0 {
 				fmt.Fprintf(b, "kind %s has replication factor %d\n", kind.Name, kind.ReplicationFactor)
+			}
+			if update.Partitions != 0 {
+				fmt.Fprintf(b, "kind %s has %s\n", kind.Name, plural.Of(int(kind.Partitions), "partition"))
 			}
 			if update.AutoSplit != nil {
 				fmt.Fprintf(b, "kind %s splits %s\n", kind.Name, whenItSplits(kind.AutoSplit))
@@ -187,6 +193,7 @@ now serve it anyway. Renamed fields then read as zero, so save a backup first.`,
 		})
 	})
 	c.Flags().Uint32Var(&update.ReplicationFactor, "replicas", 0, "replicas of each partition")
+	c.Flags().Uint32Var(&update.Partitions, "partitions", 0, "partitions of a resizable kind of ordinary actors")
 	c.Flags().BoolVar(&autoSplit, "auto-split", false, "split partitions that are large or busy")
 	c.Flags().BoolVar(&update.AcceptTypes, "accept-types", false, "serve the kind with types that misread its stored data")
 	return c

@@ -62,7 +62,7 @@ OpenTelemetry's other variables apply.`,
 		},
 	}
 	c.Flags().StringVar(&o.file, "config", "", "YAML file; without it, the configuration comes from RIVVEN_ variables alone")
-	c.Flags().DurationVar(&o.drain, "drain-timeout", defaultDrainTimeout, "how long draining may take")
+	c.Flags().DurationVar(&o.drain, "drain-timeout", a.app.drainTimeout(), "how long draining may take")
 	c.Flags().DurationVar(&o.start, "start-timeout", 5*time.Minute, "how long opening the data may take; 0: no limit")
 	if !a.app.empty() {
 		c.Flags().BoolVar(&o.paused, "pause-app", false, "run none of the app's code, so that you can drop work that crashes it")

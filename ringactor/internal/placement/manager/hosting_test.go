@@ -62,9 +62,11 @@ type testServers struct{}
 // testTable is what their router gets.
 type testTable struct{ routes Routes }
 
-func (testServers) Start(actor.Context)                   {}
-func (testServers) SetDirectory(keymap.Directory)         {}
-func (testServers) Loads() []*partition.GroupLoad         { return nil }
+func (testServers) Start(actor.Context)           {}
+func (testServers) SetDirectory(keymap.Directory) {}
+func (testServers) Loads() []*partition.GroupLoad { return nil }
+func (testServers) SetFeatureLevel(uint32)        {}
+
 func (testServers) RouterTable(routes Routes, _ bool) any { return &testTable{routes} }
 func (testServers) DrainAnswer(any) any                   { return nil }
 

@@ -120,6 +120,7 @@ func (o *openedReplicas) forget(group string) {
 
 // setFeatureLevel passes the level that all nodes have on to the servers of durable kinds.
 func (o *openedReplicas) setFeatureLevel(level uint32) {
+	o.servers.SetFeatureLevel(level)
 	o.mu.Lock()
 	changed := o.level != level
 	o.level = level

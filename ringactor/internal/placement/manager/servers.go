@@ -16,6 +16,8 @@ type Servers interface {
 	Start(ctx actor.Context)
 	// SetDirectory tells the servers which kinds and partitions exist.
 	SetDirectory(keymap.Directory)
+	// SetFeatureLevel passes on the level that all nodes have.
+	SetFeatureLevel(level uint32)
 	// Loads returns the loads of the partitions that this node leads, in the order of the groups' names.
 	Loads() []*partition.GroupLoad
 	// BareMachine returns the constructor of the state machine for a kind that this node doesn't run, or nil if the
@@ -44,6 +46,9 @@ type Replica struct {
 	Durable DurableReplica // nil for other types of kinds
 	// Retire makes the server hand its partition over when the node drains. It is nil if the server keeps running.
 	Retire func(ctx actor.Context, server *actor.PID, done func(any, error))
+	// Release lets the server finish a handover before it is stopped, because its replica has moved away or its kind
+	// was resized. It is nil if the server can be stopped at once.
+	Release func(ctx actor.Context, server *actor.PID, resized bool, done func(any, error))
 }
 
 // DurableReplica is what the state machine and the server of a durable partition share.

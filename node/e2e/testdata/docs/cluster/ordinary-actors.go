@@ -2,6 +2,7 @@ package page
 
 import (
 	"context"
+	"log"
 
 	"github.com/asynkron/protoactor-go/actor"
 
@@ -45,4 +46,8 @@ func _(ctx actor.Context) {
 func _() {
 	// insert: ringactor.Publish(
 	use(err)
+}
+
+func _(n ringactor.Node) {
+	// insert: n.System().EventStream.Subscribe(
 }

@@ -44,3 +44,8 @@ func _(ctx actor.Context) {
 func _(t *testing.T, boardProps func(*testkit.World) *actor.Props) {
 	// insert: testkit.Run(
 }
+
+func _(n ringactor.Node) {
+	// insert: err := ringactor.Resize(
+	use(err)
+}

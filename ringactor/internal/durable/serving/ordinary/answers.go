@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
@@ -74,6 +73,9 @@ func (a *returnAddress) SendUserMessage(pid *actor.PID, answer any) {
 	header, content, _ := actor.UnwrapEnvelope(answer)
 	reply := replyOf(content)
 	reply.Headers = protocol.PackHeaders(header)
+	if bytes := protocol.Headers(reply.Headers).Bytes(); bytes > protocol.MaxHeaderBytes {
+		reply = &durable.Reply{Failed: unknown("the answer's headers have %d bytes: want at most %d", bytes, protocol.MaxHeaderBytes)}
+	}
 	a.complete(pid, reply)
 }
 
@@ -125,23 +127,23 @@ func (a *returnAddress) collect() []*message {
 	return answered
 }
 
-// expire forgets and returns the requests whose deadline is at or before the given time. It reports whether others remain.
-func (a *returnAddress) expire(at time.Duration) (expired []*message, more bool) {
+// withdrawIf forgets and returns the requests without an answer that match.
+func (a *returnAddress) withdrawIf(matches func(*message) bool) (withdrawn []*message) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, id := range slices.Sorted(maps.Keys(a.open)) {
-		if m := a.open[id]; m.deadline <= at {
-			expired = append(expired, m)
+		if m := a.open[id]; matches(m) {
+			withdrawn = append(withdrawn, m)
 			delete(a.open, id)
 		}
 	}
-	return expired, len(a.open) > 0
+	return withdrawn
 }
 
 // close removes the address, and returns the requests whose answers were not collected.
 func (a *returnAddress) close() []*message {
 	a.system.ProcessRegistry.Remove(a.pid)
-	open, _ := a.expire(1<<63 - 1)
+	open := a.withdrawIf(func(*message) bool { return true })
 	return append(open, a.collect()...)
 }
 

@@ -10,5 +10,7 @@
 //     neither a message nor a failure says only that, of its own number as well.
 //   - A reply with CodeNoLeader ends the stream: no request from its number on was or will be
 //     delivered from this stream.
+//   - After a reply with HandsOver, the server's successor may answer the requests that were delivered. It does so in
+//     stream 0, and such a reply says nothing about other requests.
 //   - The server remembers no answers, only the highest number that it has taken from each router.
 package ordinary

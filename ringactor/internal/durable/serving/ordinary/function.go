@@ -45,7 +45,7 @@ func (f *function) Receive(ctx actor.Context) {
 		f.cancel = actors.Go(ctx, 0, func(ctx context.Context) {
 			ended := &runEnded{errPanicked}
 			defer system.Root.Send(self, ended)
-			ended.err = f.run(ctx, system, f.of.identity)
+			ended.err = f.run(context.WithValue(ctx, activationKey{}, f.of), system, f.of.identity)
 		})
 	case *cancelRun:
 		f.cancelled = true

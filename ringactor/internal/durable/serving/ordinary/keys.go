@@ -9,12 +9,11 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"go.uber.org/zap"
 
-	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/deadletters"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/overloadreport"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
 
 const (
@@ -45,6 +44,7 @@ type key struct {
 	reruns     int           // how often a singleton has ended in quick succession
 	cantStart  atomic.Bool   // the last start of its actor has failed
 	nextStart  time.Duration // when the next start is tried
+	waitsFor   *inheritance  // the one that lists the key as waiting
 }
 
 // restartDue is the timer after which a failed actor is restarted.
@@ -53,13 +53,19 @@ type restartDue struct {
 	supervisor actor.Supervisor
 }
 
-// IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
-func (*restartDue) IgnoreDeadLetterLogging() {}
+// keyName returns the name of the record for the messages to a key.
+func (s *server) keyName(key string) string {
+	if s.host.singleton {
+		return ""
+	}
+	return key
+}
 
-// keyOf returns the record of a key, and adds it if necessary. It returns nil if the node runs too many actors of the kind.
-func (s *server) keyOf(name string) *key {
+// addKey returns the record of a key, and adds it if necessary. It returns nil if the node runs too many actors of the
+// kind, unless the key is exempt from that limit.
+func (s *server) addKey(name string, exempt bool) *key {
 	k := s.keys[name]
-	if k == nil && s.host.countKeys(1, s.metrics.running) {
+	if k == nil && s.host.countKeys(1, exempt, s.metrics.running) {
 		k = &key{name: name, mailbox: mailbox{total: &s.host.bytes}}
 		k.place, s.keys[name] = s.byUse.PushBack(k), k
 	}
@@ -70,7 +76,7 @@ func (s *server) forget(k *key) {
 	s.byUse.Remove(k.place)
 	k.place = nil
 	delete(s.keys, k.name)
-	s.host.countKeys(-1, s.metrics.running)
+	s.host.countKeys(-1, true, s.metrics.running)
 }
 
 func (s *server) allKeys() []*key {
@@ -92,28 +98,27 @@ func (s *server) use(k *key, now time.Duration) {
 }
 
 // deliver puts a message into the mailbox of a key, or returns why it can't.
-func (s *server) deliver(ctx actor.Context, name string, m *message, now time.Duration) *partition.Failed {
+func (s *server) deliver(ctx actor.Context, m *message, now time.Duration) *partition.Failed {
 	switch {
 	case s.host.settings.Props == nil:
 		return failed(partition.CodeInvalid, "kind %q runs a function, which takes no messages", s.id.Kind)
-	case m.content == nil || name == "" || len(name) > durable.MaxKey:
+	case m.content == nil || m.name == "" || len(m.name) > durable.MaxKey:
 		return failed(partition.CodeInvalid, "a request needs a message and a key of 1 to %d bytes", durable.MaxKey)
 	case s.crashes.Paused():
 		return failed(partition.CodeUnavailable, "the app's code is paused on node %d, so the message had no effect", s.node)
 	case s.host.bytes.Load()+int64(m.bytes()) > maxHostBytes:
 		s.metrics.fullMailbox.Add(1)
 		return busy("%d MiB of messages wait for the actors of kind %q on node %d", maxHostBytes>>20, s.id.Kind, s.node)
-	case s.host.singleton:
-		name = ""
 	}
-	k := s.keyOf(name)
+	k := s.addKey(s.keyName(m.name), s.host.singleton)
 	if k == nil {
 		s.metrics.tooManyActors.Add(1)
 		return busy("node %d runs %d actors of kind %q, which is the limit", s.node, s.host.settings.MaxActors, s.id.Kind)
 	}
-	if count, bytes := k.mailbox.size(); max(count, k.requests) >= s.host.settings.MailboxLimit || bytes+m.bytes() > maxMailboxBytes {
+	if !s.hasRoom(k, m) {
+		count, bytes := k.mailbox.size()
 		s.metrics.fullMailbox.Add(1)
-		s.overload.Note(name, now)
+		s.overload.Note(k.name, now)
 		return busy("%d messages with %d bytes wait for the actor, and %d requests for its answer", count, bytes, k.requests)
 	}
 	if now < k.nextStart && k.startsTooLateFor(m) {
@@ -130,10 +135,19 @@ func (s *server) deliver(ctx actor.Context, name string, m *message, now time.Du
 	s.sweepAlarm.Set(ctx, now+sweepInterval, &sweepDue{})
 	if a := k.activation; a == nil {
 		s.settle(ctx, k)
-	} else if !a.stopping {
+	} else if !a.stopping && !a.ended {
 		ctx.Send(a.pid, &a.next)
 	}
 	return nil
+}
+
+// hasRoom reports whether a message fits into a key's mailbox. An actor that keeps up with its messages must not lose
+// any because a move has made them wait, so those have a limit of their own.
+func (s *server) hasRoom(k *key, m *message) bool {
+	counted, exempt := k.mailbox.loads()
+	m.exempt = (m.exempt || s.inheritance.isBusy(k.name)) && exempt.bytes+m.bytes() <= maxMovingBytes
+	return m.exempt ||
+		max(counted.count, k.requests-exempt.count) < s.host.settings.MailboxLimit && counted.bytes+m.bytes() <= maxMailboxBytes
 }
 
 func busy(format string, args ...any) *partition.Failed {
@@ -151,9 +165,9 @@ func (s *server) settle(ctx actor.Context, k *key) {
 		case waiting == 0 && (!s.serving || !s.host.singleton):
 			s.forget(k)
 			return
-		case !s.serving && s.host.singleton: // a later run must not reuse the last run's token
-			s.dropWaiting(k, "its node no longer leads the partition")
-			s.forget(k)
+		case !s.serving && (!s.mayStartLate() || k.cantStart.Load()):
+			return // the departure decides what becomes of the messages
+		case s.awaitPredecessors(k):
 			return
 		case s.host.singleton && !s.admitSingleton(ctx, k):
 			return
@@ -168,9 +182,16 @@ func (s *server) settle(ctx actor.Context, k *key) {
 			return
 		}
 	}
-	if !s.serving && k.requests == 0 {
+	if !s.serving && (k.requests == 0 || k.cantStart.Load()) {
 		k.activation.finish(ctx)
 	}
+}
+
+// mayStartLate reports whether a key may get another actor during a departure, for messages that no successor would
+// take. A singleton may not, because each of its runs has a token of its own.
+func (s *server) mayStartLate() bool {
+	d := s.departure
+	return d != nil && !s.host.singleton && !d.graceOver && d.announcement == unannounced && len(s.yields) == 0
 }
 
 // dropWaiting fails all messages in a key's mailbox with the reason why. If the key's actor can't start, callers are
@@ -179,12 +200,20 @@ func (s *server) dropWaiting(k *key, why string) {
 	if k.cantStart.Load() {
 		why = s.cantStartText()
 	}
-	for m := k.mailbox.pop(); m != nil; m = k.mailbox.pop() {
-		s.metrics.dropped.Add(1)
-		if s.answers.withdraw(m) {
-			k.requests--
-			s.reply(m, undelivered(why))
-		}
+	for _, m := range k.mailbox.removeIf(func(*message) bool { return true }) {
+		s.drop(m, undelivered(why))
+	}
+}
+
+// drop ends a message that was accepted, and that no actor has got.
+func (s *server) drop(m *message, why *partition.Failed) {
+	s.metrics.dropped.Add(1)
+	switch {
+	case m.deadline == 0:
+		deadletters.PublishPacked(s.answers.system, s.id.Kind, m.name, m.content, why)
+	case s.answers.withdraw(m):
+		m.key.requests--
+		s.reply(m, why)
 	}
 }
 
@@ -197,8 +226,13 @@ func (s *server) onActorStopped(ctx actor.Context, who *actor.PID) {
 	if k == nil {
 		return
 	}
-	delete(s.byActor, who.GetId())
 	a := k.activation
+	if a.working.Load() > 0 && !a.leftBehind { // a workEnded follows
+		a.ended, a.stopped = true, true
+		a.halted.Store(true)
+		return
+	}
+	delete(s.byActor, who.GetId())
 	k.activation = nil
 	s.singletonRun.Acquit()
 	switch {
@@ -238,10 +272,6 @@ func (s *server) collectAnswers(ctx actor.Context) {
 		} else {
 			s.overload.NoteWait(now - m.arrived)
 		}
-		var dropped int
-		if m.reply.Headers, dropped = protocol.Headers(m.reply.GetHeaders()).WithinLimit(); dropped > 0 {
-			s.largeHeaders.Dropped(actors.Of(ctx), s.id.Kind, true, dropped)
-		}
 		s.answer(m, m.reply)
 		s.onRequestEnded(ctx, m.key, now)
 	}
@@ -261,7 +291,11 @@ func (s *server) onRequestEnded(ctx actor.Context, k *key, now time.Duration) {
 func (s *server) sweep(ctx actor.Context) {
 	now, idle := s.env.Boot(), s.host.settings.IdleTimeout
 	s.metrics.waitingBytes.Set(float64(s.host.bytes.Load()))
-	expired, more := s.answers.expire(now)
+	more := false
+	expired := s.answers.withdrawIf(func(m *message) bool {
+		more = more || m.deadline > now
+		return m.deadline <= now
+	})
 	for _, m := range expired {
 		s.onRequestEnded(ctx, m.key, now)
 	}
@@ -275,17 +309,18 @@ func (s *server) sweep(ctx actor.Context) {
 			return
 		}
 		s.use(k, now)
-		if waiting, _ := k.mailbox.size(); waiting == 0 && k.requests == 0 {
+		if waiting, _ := k.mailbox.size(); waiting == 0 && k.requests == 0 && k.activation != nil {
+			k.activation.reason.CompareAndSwap(uint32(StopNone), uint32(StopIdle))
 			k.activation.finish(ctx)
 		}
 	}
 }
 
-// HandleFailure restarts a failed actor after a pause, or stops it if it fails too often. [actors.Supervise] isn't
+// HandleFailure restarts a failed actor after a pause, or stops it if it fails too often. actors.Supervise isn't
 // used, because it takes time in proportion to all children that have failed, and logs each failure.
 func (s *server) HandleFailure(system *actor.ActorSystem, supervisor actor.Supervisor, child *actor.PID, _ *actor.RestartStatistics, reason, _ any) {
 	k := s.byActor[child.GetId()]
-	if k == nil {
+	if k == nil || k.activation.stopped {
 		supervisor.StopChildren(child)
 		return
 	}
@@ -293,6 +328,7 @@ func (s *server) HandleFailure(system *actor.ActorSystem, supervisor actor.Super
 	if now-a.failedAt > failureWindow {
 		a.failures = 0
 	}
+	a.suspended = true
 	a.failures++
 	a.failedAt = now
 	s.metrics.failures.Add(1)
@@ -303,7 +339,11 @@ func (s *server) HandleFailure(system *actor.ActorSystem, supervisor actor.Super
 	}
 	if a.failures > maxRestarts {
 		a.failed, a.fault = true, text("it panicked %d times: %v", a.failures, reason)
-		a.stop(system.Root)
+		a.stop(system)
+		return
+	}
+	if !s.serving && !a.ready.Load() { // its successor shouldn't wait for further attempts
+		a.stop(system)
 		return
 	}
 	pause := restartPauses.At(a.failures - 1)
@@ -313,6 +353,7 @@ func (s *server) HandleFailure(system *actor.ActorSystem, supervisor actor.Super
 
 func (s *server) onRestartDue(m *restartDue) {
 	if a := m.activation; !a.stopped && s.byActor[a.pid.GetId()] != nil {
+		a.suspended = false
 		m.supervisor.RestartChildren(a.pid)
 	}
 }

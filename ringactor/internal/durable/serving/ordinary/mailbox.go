@@ -1,7 +1,9 @@
 package ordinary
 
 import (
+	"math"
 	"slices"
+	"sort"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,6 +21,7 @@ import (
 type message struct {
 	session  *session
 	number   uint64
+	name     string // the key that it was sent to
 	key      *key
 	content  *anypb.Any // nil once the actor has taken it
 	headers  protocol.Headers
@@ -27,6 +30,27 @@ type message struct {
 	deadline time.Duration  // 0 if it wants no answer
 	sender   *actor.PID     // nil if it wants no answer
 	reply    *durable.Reply // set by returnAddress when the request is answered
+	begun    atomic.Bool    // an actor has taken the request
+
+	defaultTimeout bool // the deadline may be extended
+	inherited      bool // it comes from a predecessor's mailbox
+	exempt         bool // a move has held it up, so it doesn't count towards the limits of its mailbox
+}
+
+func newMessage(r *session, q *durable.Request, now time.Duration) *message {
+	m := &message{
+		session:        r,
+		number:         q.GetNumber(),
+		name:           q.GetKey(),
+		content:        q.GetMessage(),
+		headers:        q.GetHeaders(),
+		arrived:        now,
+		defaultTimeout: q.GetDefaultTimeout(),
+	}
+	if q.GetTimeoutMs() != 0 {
+		m.deadline = now + time.Duration(min(q.GetTimeoutMs(), math.MaxInt32))*time.Millisecond
+	}
+	return m
 }
 
 func (m *message) bytes() int { return len(m.content.GetValue()) + m.headers.Bytes() + messageOverhead }
@@ -39,6 +63,7 @@ type mailbox struct {
 	mu      sync.Mutex
 	waiting []*message
 	bytes   int
+	exempt  load // the part of both that doesn't count towards the limits
 	line    loadshedding.Line
 }
 
@@ -49,19 +74,50 @@ func (b *mailbox) size() (count, bytes int) {
 	return len(b.waiting), b.bytes
 }
 
+type load struct{ count, bytes int }
+
+// loads returns the size of the messages that count towards the limits, and of the others.
+func (b *mailbox) loads() (counted, exempt load) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return load{len(b.waiting) - b.exempt.count, b.bytes - b.exempt.bytes}, b.exempt
+}
+
+// account adds a message to the sums if sign is 1, and subtracts it if sign is -1.
+func (b *mailbox) account(m *message, sign int) {
+	bytes := sign * m.bytes()
+	b.bytes += bytes
+	b.total.Add(int64(bytes))
+	if m.exempt {
+		b.exempt.count += sign
+		b.exempt.bytes += bytes
+	}
+}
+
 func (b *mailbox) push(m *message) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.waiting = append(b.waiting, m)
-	b.bytes += m.bytes()
-	b.total.Add(int64(m.bytes()))
+	b.account(m, 1)
 }
 
-// pop removes the oldest message. It returns nil if there is none.
-func (b *mailbox) pop() *message {
+// insertInherited puts messages after those that were inherited earlier, and before all others.
+func (b *mailbox) insertInherited(messages []*message) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if len(b.waiting) == 0 {
+	at := sort.Search(len(b.waiting), func(i int) bool { return !b.waiting[i].inherited })
+	b.waiting = slices.Insert(b.waiting, at, messages...)
+	for _, m := range messages {
+		b.account(m, 1)
+	}
+}
+
+// pop removes the oldest message for an actor. It returns nil if there is none, or if the actor is halted. That is
+// checked under the lock, because the server may be giving the messages to a successor.
+func (b *mailbox) pop(halted *atomic.Bool) *message {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(b.waiting) == 0 || halted.Load() {
 		return nil
 	}
 	m := b.waiting[0]
@@ -69,8 +125,7 @@ func (b *mailbox) pop() *message {
 	if b.waiting = b.waiting[1:]; len(b.waiting) == 0 {
 		b.waiting = nil
 	}
-	b.bytes -= m.bytes()
-	b.total.Add(-int64(m.bytes()))
+	b.account(m, -1)
 	return m
 }
 
@@ -81,17 +136,17 @@ func (b *mailbox) admits(m *message, now time.Duration) bool {
 	return b.line.Admit(now, now-m.arrived, m.deadline-m.arrived)
 }
 
-// removeIf removes and returns the messages that match.
+// removeIf removes and returns the messages that match. It calls matches once for each, the oldest first.
 func (b *mailbox) removeIf(matches func(*message) bool) (removed []*message) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for _, m := range b.waiting {
-		if matches(m) {
-			removed = append(removed, m)
-			b.bytes -= m.bytes()
-			b.total.Add(-int64(m.bytes()))
+	b.waiting = slices.DeleteFunc(b.waiting, func(m *message) bool {
+		if !matches(m) {
+			return false
 		}
-	}
-	b.waiting = slices.DeleteFunc(b.waiting, matches)
+		removed = append(removed, m)
+		b.account(m, -1)
+		return true
+	})
 	return removed
 }

@@ -10,7 +10,7 @@ type instruments struct {
 	started, failures          actors.Counter
 	delivered, dropped         actors.Counter
 	tooManyActors, fullMailbox actors.Counter
-	longWait                   actors.Counter
+	longWait, inherited        actors.Counter
 	tokens, tokenFailures      actors.Counter
 }
 
@@ -22,6 +22,7 @@ func newInstruments(m actors.Metrics, kind string) instruments {
 		failures:      m.Counter("rivven_ordinary_failures_total", "Panics of ordinary actors and errors of singletons, by kind.", "kind", kind),
 		delivered:     m.Counter("rivven_ordinary_messages_total", "Messages that were put into the mailboxes of ordinary actors, by kind.", "kind", kind),
 		dropped:       m.Counter("rivven_ordinary_dropped_total", "Messages that were taken out of mailboxes unhandled, by kind.", "kind", kind),
+		inherited:     m.Counter("rivven_ordinary_inherited_total", "Messages that this node has taken over from mailboxes in moves, by kind.", "kind", kind),
 		tokens:        m.Counter("rivven_ordinary_tokens_total", "Fencing tokens that this node got for partitions, by kind.", "kind", kind),
 		tokenFailures: m.Counter("rivven_ordinary_token_failures_total", "Failed attempts to get a fencing token, by kind.", "kind", kind),
 		tooManyActors: limitreport.Counter(m, kind, "actors"),

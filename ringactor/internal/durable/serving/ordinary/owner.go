@@ -11,44 +11,99 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
-// The server of a kind with one actor for each partition has two further duties. It records in the metadata that it runs
-// the actor, and it stops the actor before its replica hands the leadership over.
+// A server records in the metadata that it owns its partition, if anybody needs to know: subscribers of the owners, a
+// resize, or the next leader after a handover. And it is asked before its replica transfers the leadership.
 
 const (
 	recordTimeout = 5 * time.Second
 	recordPause   = time.Second
 	// yieldTimeout is longer than the two election timeouts after which a replica gives a transfer up.
 	yieldTimeout = 30 * time.Second
+	// announceAfter is how long a transfer waits for the actors, because it needs no announcement if they have stopped.
+	announceAfter = 20 * time.Millisecond
 )
 
 // recordDue is the timer after which the owner is recorded again.
 type recordDue struct{ token uint64 }
 
-// IgnoreDeadLetterLogging keeps protoactor quiet about a server that has just stopped.
-func (*recordDue) IgnoreDeadLetterLogging() {}
+func (s *server) ownerRecord(token uint64) *metadata.RecordOwner {
+	return &metadata.RecordOwner{
+		Group:     s.name,
+		NodeId:    s.node,
+		Token:     token,
+		Resizable: s.host.isResizable(),
+	}
+}
 
-// recordOwner repeats its command until that is applied, or until the token is out of use. The metadata keeps the owner with the
-// highest token. So it doesn't matter if the command of a deposed leader with token 7 arrives after that of its successor with 8.
+// recordOwner also says that the server needs its predecessors no more. It repeats its command until that is applied,
+// or until the token is out of use. The metadata keeps the owner with the highest token. So it doesn't matter if the
+// command of a deposed leader with token 7 arrives after that of its successor with 8.
 func (s *server) recordOwner(ctx actor.Context, token uint64) {
 	if !s.serving || token != s.token {
 		return
 	}
-	command := &metadata.RecordOwner{Group: s.name, NodeId: s.node, Token: token}
+	command := s.ownerRecord(token)
+	command.HasInherited = s.host.handsOver()
+	s.recordedResizable = command.Resizable
 	actors.Ask(ctx, s.metadata(ctx), consensus.NewPropose(command), recordTimeout, func(res any, err error) {
 		if _, err := consensus.Reply[*consensus.Proposed](res, err); err != nil {
 			s.env.After(recordPause, ctx.Self(), &recordDue{token})
+		} else if token == s.token {
+			s.onOwnerRecorded(ctx)
+			s.advance(ctx)
 		}
 	})
 }
 
-// continueYields lets the transfers that wait go on, once the actor has stopped or its [Grace] is over. If a transfer
-// fails, this node still leads, and starts the actor again with a new token.
+// mayAnnounce reports whether a transfer waits, for which the departure can still be announced.
+func (s *server) mayAnnounce() bool {
+	return len(s.yields) > 0 && s.host.handsOver() && s.departure.announcement == unannounced
+}
+
+// announce tells the metadata that the partition's next leader must ask this server before it starts actors.
+func (s *server) announce(ctx actor.Context, d *departure) {
+	d.announcement = announcing
+	command := s.ownerRecord(d.token)
+	command.HandsOver = true
+	actors.Ask(ctx, s.metadata(ctx), consensus.NewPropose(command), recordTimeout, func(res any, err error) {
+		if _, err := consensus.Reply[*consensus.Proposed](res, err); err == nil && d == s.departure {
+			s.handOver(d)
+		} else if d.announcement == announcing {
+			d.announcement = announceFailed
+		}
+		s.advance(ctx)
+	})
+}
+
+// mayTransfer reports whether the next leader would start no actor beside an old one, and miss no message.
+func (s *server) mayTransfer(ctx actor.Context) bool {
+	d := s.departure
+	switch {
+	case d == nil, d.announcement == announced:
+		return true
+	case d.announcement == announcing:
+		return false
+	case len(s.keys) == 0:
+		return true
+	case !s.mayAnnounce():
+		// Actors by key can't hold the transfer up, because one of them may wait for the answer of another.
+		return !s.host.singleton
+	case s.env.Boot() < d.began+announceAfter:
+		s.departureAlarm.Set(ctx, d.began+announceAfter, &departureDue{})
+	default:
+		s.announce(ctx, d)
+	}
+	return false
+}
+
+// continueYields lets the transfers that wait go on. If a transfer fails, this node still leads, and starts the actors
+// again with a new token.
 func (s *server) continueYields(ctx actor.Context) {
-	if len(s.yields) == 0 {
+	if len(s.yields) == 0 || s.inheritance != nil { // the next leader would have two predecessors, in an unknown order
 		return
 	}
-	s.stepDown(ctx)
-	if len(s.keys) > 0 && s.grace != nil {
+	s.stepDown(ctx, StopMoving)
+	if !s.mayTransfer(ctx) {
 		return
 	}
 	for _, y := range s.yields {

@@ -14,14 +14,15 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 	"github.com/hupe1980/rivven-cluster/internal/process/crashes"
 	"github.com/hupe1980/rivven-cluster/internal/process/handover"
+	"github.com/hupe1980/rivven-cluster/internal/status/finding"
 	"github.com/hupe1980/rivven-cluster/internal/status/vitals"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/limitreport"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/overloadreport"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
 
 const (
-	// Grace is for how long actors may finish their messages after their node has lost the partition.
+	// Grace is for how long actors may go on with their messages after their server has stopped serving.
 	Grace = 2 * time.Second
 	// renewInterval is the time between two subscriptions to the group, which forgets its
 	// subscribers when it restarts.
@@ -32,8 +33,8 @@ const (
 )
 
 // server runs the ordinary actors of a partition while this node's replica leads the group. It takes requests only once
-// it has a fencing token, and delivers each at most once. When it loses the leadership, its actors get [Grace] to
-// finish, so they may briefly overlap with their successors.
+// it has a fencing token, and delivers each at most once. A service may begin with an [inheritance], and it
+// ends with a [departure].
 type server struct {
 	host     *Host
 	id       partition.Group
@@ -53,14 +54,20 @@ type server struct {
 	attempt *tokenAttempt // nil unless the server is getting a fencing token
 	token   uint64        // the fencing token for actors that start now
 	serving bool          // the server leads, has a token and takes requests
-	grace   *graceEnded   // nil unless actors of an earlier leadership may finish
+	since   time.Duration // when it has begun to serve
 
-	retirement *retirement // nil unless a [Retire] has no answer yet
+	// partitions is how many the kind has. It is 0 until the metadata has said so: see [metadata.TokenIssued].
+	partitions        uint32
+	recordedResizable bool // the owner's record for this token says that the kind is resizable
+	resized           bool // the group was replaced by those of a resize
 
-	// These are used only if the kind has one actor for each partition.
-	partitions uint32            // how many it has
-	yields     []*handover.Yield // transfers that wait for the actor to stop
-	transfers  int               // those that the replica has not answered yet
+	inheritance    *inheritance // nil unless predecessors have actors or messages
+	departure      *departure   // nil while it serves, and once its successors have all that was left
+	departureAlarm actors.Alarm
+	retirement     *retirement       // nil unless a [Retire] has no answer yet
+	release        *release          // the same for a [Release]
+	yields         []*handover.Yield // transfers that wait for the actors
+	transfers      int               // those that the replica has not answered yet
 
 	sessions map[uint64]*session   // by node id; they survive a restart of the server
 	searches map[uint64]*actor.PID // routers that look for the leader, by node id
@@ -68,13 +75,15 @@ type server struct {
 	ackAlarm actors.Alarm
 	answers  *returnAddress
 
-	largeHeaders limitreport.Headers // of replies
-
 	keys       map[string]*key
 	byActor    map[string]*key // by the id of the actor
 	byUse      list.List       // all keys, the least recently used first
 	started    uint64          // counts the actors, for their ids
 	sweepAlarm actors.Alarm
+
+	leftBehind []*activation  // actors that have not stopped in time, and still run
+	blocked    int            // how many actors the status shows as blocked
+	stopTimers []actors.Timer // leave the actors behind that keep the server from stopping
 
 	overload     overloadreport.Report
 	streak       streak
@@ -84,10 +93,9 @@ type server struct {
 
 // The server's timer messages. The structs aren't empty, so that each timer has its own address.
 type (
-	renew      struct{ _ byte }
-	graceEnded struct{ _ byte }
-	ackDue     struct{ _ byte }
-	sweepDue   struct{ _ byte }
+	renew    struct{ _ byte }
+	ackDue   struct{ _ byte }
+	sweepDue struct{ _ byte }
 )
 
 func newServer(h *Host, id partition.Group, sessions map[uint64]*session) *server {
@@ -106,6 +114,10 @@ func (s *server) Receive(ctx actor.Context) {
 		s.start(ctx)
 	case *actor.Stopping, *actor.Restarting:
 		s.stop(ctx)
+	case *actor.Stopped:
+		for _, timer := range s.stopTimers {
+			timer.Stop()
+		}
 	case *actor.Terminated:
 		if m.Who.GetId() == s.group.GetId() {
 			s.onLeaderChanged(ctx, s.term, nil)
@@ -115,6 +127,8 @@ func (s *server) Receive(ctx actor.Context) {
 		}
 	case *Retire:
 		s.retire(ctx)
+	case *Release:
+		s.onRelease(ctx, m)
 	case *handover.Yield:
 		s.yields = append(s.yields, m)
 	case *recordDue:
@@ -125,8 +139,7 @@ func (s *server) Receive(ctx actor.Context) {
 	case *renew:
 		if m == s.renewal {
 			s.subscribe(ctx)
-			s.reviewStreak(ctx.ActorSystem())
-			s.overload.Review(ctx.ActorSystem(), s.id, "spread them over more actors and nodes")
+			s.review(ctx)
 		}
 	case *actor.DeadLetterResponse: // the group is not running yet, or no longer
 		s.renewIn(ctx, retryDelay)
@@ -138,16 +151,23 @@ func (s *server) Receive(ctx actor.Context) {
 		s.askForToken(ctx, m)
 	case *tokenConfirmed:
 		s.onToken(ctx, m)
-	case *graceEnded:
-		if m == s.grace {
-			s.endGrace(ctx)
-		}
 
-	case *durable.Requests:
-		s.receive(ctx, s.node, m)
+	case *graceEnded:
+		s.endGrace(ctx, m.of)
+	case *stopTimedOut:
+		s.endStopTime(ctx, m.of)
+	case *departureDue:
+		s.departureAlarm.Stop()
+	case *predecessor:
+		s.askPredecessor(ctx, m)
+	case *expiryDue:
+		s.expireWaiting(ctx, m.of)
+
+	case *durable.Requests, *protocol.Inherit:
+		s.onRequest(ctx, s.node, m)
 	case *actors.Inbound:
-		if requests, ok := m.Message.(*durable.Requests); ok && m.Peer != nil {
-			s.receive(ctx, m.Peer.NodeID, requests)
+		if m.Peer != nil {
+			s.onRequest(ctx, m.Peer.NodeID, m.Message)
 		}
 	case *answersReady:
 		s.collectAnswers(ctx)
@@ -157,12 +177,42 @@ func (s *server) Receive(ctx actor.Context) {
 	case *sweepDue:
 		s.sweepAlarm.Stop()
 		s.sweep(ctx)
+	case *workEnded:
+		if m.of.ended {
+			s.onActorStopped(ctx, m.of.pid)
+		}
 	case *restartDue:
 		s.onRestartDue(m)
 	}
+	s.advance(ctx)
+}
+
+func (s *server) onRequest(ctx actor.Context, node uint64, request any) {
+	switch m := request.(type) {
+	case *durable.Requests:
+		s.receive(ctx, node, m)
+	case *protocol.Inherit:
+		s.onInherit(ctx, m)
+	}
+}
+
+// advance takes the steps that have become possible. It runs after each message, and after the answers to asks.
+func (s *server) advance(ctx actor.Context) {
 	s.continueYields(ctx)
-	s.sendReplies(ctx)
+	s.continueDeparture(ctx)
 	s.continueRetirement(ctx)
+	s.continueRelease(ctx)
+	s.sendReplies(ctx)
+}
+
+// review updates what the status and the metadata say of this server.
+func (s *server) review(ctx actor.Context) {
+	s.reviewStreak(ctx.ActorSystem())
+	s.reviewBlocked(ctx.ActorSystem())
+	s.overload.Review(ctx.ActorSystem(), s.id, "spread them over more actors and nodes")
+	if s.host.isResizable() && !s.recordedResizable && s.inheritance == nil { // the last node was upgraded meanwhile
+		s.recordOwner(ctx, s.token)
+	}
 }
 
 func (s *server) start(ctx actor.Context) {
@@ -185,11 +235,22 @@ func (s *server) stop(ctx actor.Context) {
 	s.collectAnswers(ctx)
 	s.endService()
 	s.endStreak(ctx.ActorSystem(), false)
-	s.grace, s.retirement, s.yields = nil, nil, nil
 	s.singletonRun.Close()
+	s.dropUnconfirmed()
+	s.inheritance, s.departure = nil, nil
+	s.retirement, s.release, s.yields = nil, nil, nil
 	for _, k := range s.allKeys() {
+		if a := k.activation; a != nil {
+			a.halted.Store(true)
+			a.reason.CompareAndSwap(uint32(StopNone), uint32(StopReplaced))
+			ended := &actor.Terminated{Who: actor.NewPID(a.pid.GetAddress(), a.pid.GetId())} // as in leaveBehind
+			s.stopTimers = append(s.stopTimers, s.env.After(s.host.settings.StopTimeout, ctx.Self(), ended))
+		}
 		s.dropWaiting(k, "its node has stopped the partition")
 		s.forget(k)
+	}
+	if s.blocked > 0 {
+		actors.ReportProblem(ctx.ActorSystem(), actors.Problem{Cause: finding.ActorBlocked.Cause, Group: s.name})
 	}
 	clear(s.byActor)
 	for _, m := range s.answers.close() {
@@ -200,12 +261,15 @@ func (s *server) stop(ctx actor.Context) {
 
 func (s *server) subscribe(ctx actor.Context) {
 	s.metrics.waitingBytes.Set(float64(s.host.bytes.Load()))
+	if s.resized {
+		return
+	}
 	if _, runs := ctx.ActorSystem().ProcessRegistry.GetLocal(s.group.GetId()); !runs {
 		s.renewIn(ctx, retryDelay)
 		return
 	}
 	ctx.Watch(s.group)
-	if s.host.perPartition {
+	if !s.host.settings.OfRuntime {
 		ctx.Request(s.group, &handover.AskFirst{})
 	}
 	ctx.Request(s.group, &consensus.Subscribe{LeaderOnly: true})
@@ -217,52 +281,19 @@ func (s *server) renewIn(ctx actor.Context, d time.Duration) {
 	s.env.After(d, ctx.Self(), s.renewal)
 }
 
-func (s *server) leads() bool { return s.node != 0 && s.leader.GetNodeId() == s.node }
+func (s *server) leads() bool { return s.node != 0 && !s.resized && s.leader.GetNodeId() == s.node }
 
 func (s *server) onLeaderChanged(ctx actor.Context, term uint64, leader *consensus.Peer) {
 	if term == s.term && leader.GetNodeId() == s.leader.GetNodeId() {
 		return
 	}
-	s.stepDown(ctx)
+	s.stepDown(ctx, StopReplaced)
 	s.term, s.leader = term, leader
 	switch {
 	case s.leads():
 		s.getToken(ctx, 0)
 	case leader != nil:
 		clear(s.searches) // the routers have asked the new leader, too
-	}
-}
-
-// stepDown stops taking requests, and lets the actors finish the requests that they already have.
-func (s *server) stepDown(ctx actor.Context) {
-	wasServing := s.serving
-	s.endService()
-	if !wasServing {
-		return
-	}
-	s.log.Debug("stopping the actors of the partition", zap.Int("actors", len(s.keys)))
-	s.grace = &graceEnded{}
-	s.env.After(Grace, ctx.Self(), s.grace)
-	for _, k := range s.allKeys() {
-		s.settle(ctx, k)
-	}
-}
-
-func (s *server) endService() {
-	s.serving, s.attempt = false, nil
-	s.closeStreams()
-}
-
-// endGrace stops the actors that are still running when the grace period after a loss of leadership ends.
-func (s *server) endGrace(ctx actor.Context) {
-	s.grace = nil
-	for _, k := range s.allKeys() {
-		s.dropWaiting(k, "its node no longer leads the partition")
-		if k.activation == nil {
-			s.forget(k)
-		} else {
-			k.activation.stop(ctx)
-		}
 	}
 }
 

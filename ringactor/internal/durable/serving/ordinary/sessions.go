@@ -3,7 +3,6 @@ package ordinary
 import (
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strings"
 	"time"
@@ -33,8 +32,11 @@ type session struct {
 	open             bool   // the stream takes further messages
 	taken            uint64 // the highest request number that was delivered or refused
 	confirmed        uint64 // the highest number of a reply in this stream
-	clock            protocol.RouterClock
-	replies          []*durable.Reply
+	term             uint64 // in which this process has last taken requests of the router
+	// refused is the last message without a sender whose refusal was sent, and refusing the last one that was refused.
+	refused, refusing uint64
+	clock             protocol.RouterClock
+	replies           []*durable.Reply
 }
 
 // endOfStream tells a router to send requests to another leader.
@@ -63,11 +65,11 @@ func (s *server) receive(ctx actor.Context, node uint64, m *durable.Requests) {
 	}
 	r.pid = ctx.Sender()
 	if !s.serving || m.GetTerm() != s.term || !r.open || m.GetPosition() != r.position+1 {
-		// If messages of the stream are missing, this process can't know whether an earlier process got them.
-		s.closeStream(r, m.GetRequests()[0].GetNumber())
+		s.closeStream(r, m.GetRequests()[0].GetNumber(), m.GetTerm())
 		return
 	}
 	r.position++
+	r.term = s.term
 	r.clock.Set(m, s.env.Boot())
 	s.take(ctx, r, m.GetRequests())
 }
@@ -80,15 +82,17 @@ func (s *server) take(ctx actor.Context, r *session, requests []*durable.Request
 			continue
 		}
 		r.taken = q.GetNumber()
-		m := &message{session: r, number: q.GetNumber(), content: q.GetMessage(), headers: q.GetHeaders(), arrived: now}
+		m := newMessage(r, q, now)
 		m.trace = traces[q.GetNumber()].WithBaggage(q.GetBaggage())
-		if q.GetTimeoutMs() == 0 {
+		if m.deadline == 0 {
 			urgent = true
-		} else {
-			m.deadline = now + time.Duration(min(q.GetTimeoutMs(), math.MaxInt32))*time.Millisecond
+			m.exempt = now-time.Duration(q.GetAgeUs())*time.Microsecond < s.since // it has waited for this leader
 		}
-		if failure := s.deliver(ctx, q.GetKey(), m, now); failure != nil {
+		if failure := s.deliver(ctx, m, now); failure != nil {
 			s.reply(m, failure)
+			if m.deadline == 0 {
+				r.refusing = m.number
+			}
 		}
 	}
 	if urgent {
@@ -130,16 +134,31 @@ func (s *server) redirect(ctx actor.Context, to *actor.PID) {
 func (s *server) closeStreams() {
 	for _, node := range slices.Sorted(maps.Keys(s.sessions)) {
 		if r := s.sessions[node]; r.open {
-			s.closeStream(r, r.taken+1)
+			s.closeStream(r, r.taken+1, r.term)
 		}
 	}
 }
 
-// closeStream tells a router that no request of its stream with the number from or higher will be delivered.
-func (s *server) closeStream(r *session, from uint64) {
+// closeStream tells a router that no request of its stream with the number from or higher will be delivered. Only one
+// process leads in a term. So if this one has served the router in the stream's term, it knows all that was delivered.
+// Otherwise an earlier process may have got the missing messages.
+func (s *server) closeStream(r *session, from, term uint64) {
 	r.open = false
 	s.acknowledge(r)
-	s.queueReply(r, &durable.Reply{Number: from, Failed: endOfStream})
+	end := &durable.Reply{Number: from, Failed: endOfStream}
+	if term != 0 && term == r.term {
+		end.Number, end.NeverDelivered = r.taken+1, true
+	}
+	s.queueReply(r, end)
+}
+
+// tellRouters queues a reply for each router that this server has taken requests from in its last term.
+func (s *server) tellRouters(reply *durable.Reply) {
+	for _, node := range slices.Sorted(maps.Keys(s.sessions)) {
+		if r := s.sessions[node]; r.term != 0 && r.term == s.departure.term {
+			s.queueReply(r, reply)
+		}
+	}
 }
 
 func (s *server) acknowledgeAll() {
@@ -181,7 +200,9 @@ func (s *server) sendReplies(ctx actor.Context) {
 			if size >= repliesBytes || i == len(r.replies)-1 {
 				actors.Send(actors.Default, ctx, r.pid, &durable.Replies{
 					Group: s.name, Incarnation: r.incarnation, Stream: r.stream, Replies: r.replies[first : i+1], EchoUs: r.clock.Micros(s.env.Boot()),
+					LastRefused: r.refused,
 				})
+				r.refused = max(r.refused, lastRefusal(r.replies[first:i+1], r.refusing))
 				first, size = i+1, 0
 			}
 		}
@@ -189,6 +210,16 @@ func (s *server) sendReplies(ctx actor.Context) {
 	}
 	clear(s.replying)
 	s.replying = s.replying[:0]
+}
+
+// lastRefusal returns the highest number among the failures in replies that isn't above upTo, or 0.
+func lastRefusal(replies []*durable.Reply, upTo uint64) (last uint64) {
+	for _, reply := range replies {
+		if failure := reply.GetFailed(); failure != nil && failure != endOfStream && reply.GetNumber() <= upTo {
+			last = max(last, reply.GetNumber())
+		}
+	}
+	return last
 }
 
 func failed(code partition.Code, format string, args ...any) *partition.Failed {

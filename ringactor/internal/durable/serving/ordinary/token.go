@@ -2,6 +2,7 @@ package ordinary
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -32,13 +33,14 @@ type tokenAttempt struct {
 
 // tokenConfirmed tells the server that it has a valid fencing token, and may begin to serve.
 type tokenConfirmed struct {
-	attempt *tokenAttempt
-	issued  *metadata.TokenIssued
+	attempt  *tokenAttempt
+	issued   *metadata.TokenIssued
+	recorded bool // the metadata has this server as the owner
 }
 
 // getToken schedules a request to the metadata for a new fencing token, after a pause.
 func (s *server) getToken(ctx actor.Context, pause time.Duration) {
-	if s.host.retired.Load() {
+	if s.host.retired.Load() || s.resized {
 		return
 	}
 	s.attempt = &tokenAttempt{since: s.env.Boot() + pause}
@@ -78,8 +80,25 @@ func (s *server) confirm(ctx actor.Context, a *tokenAttempt, issued *metadata.To
 				s.retry(ctx, a, cmp.Or(err, consensus.ErrNotLeader))
 				return
 			}
-			ctx.Send(ctx.Self(), &tokenConfirmed{a, issued})
+			s.claim(ctx, a, issued, timeout)
 		})
+	})
+}
+
+// claim records the owner of a resizable kind before any actor starts, so that a resize knows whom to wait for.
+func (s *server) claim(ctx actor.Context, a *tokenAttempt, issued *metadata.TokenIssued, timeout time.Duration) {
+	if !s.host.isResizable() || a != s.attempt || s.host.retired.Load() {
+		ctx.Send(ctx.Self(), &tokenConfirmed{attempt: a, issued: issued})
+		return
+	}
+	command := s.ownerRecord(issued.GetToken())
+	command.HasInherited = len(issued.GetPredecessors()) == 0
+	actors.Ask(ctx, s.metadata(ctx), consensus.NewPropose(command), timeout, func(res any, err error) {
+		if _, err := consensus.Reply[*consensus.Proposed](res, err); err != nil {
+			s.retry(ctx, a, err)
+			return
+		}
+		ctx.Send(ctx.Self(), &tokenConfirmed{attempt: a, issued: issued, recorded: true})
 	})
 }
 
@@ -109,17 +128,29 @@ func (s *server) onToken(ctx actor.Context, m *tokenConfirmed) {
 		return
 	}
 	s.metrics.tokens.Add(1)
-	if s.grace != nil {
-		s.endGrace(ctx)
+	predecessors := slices.DeleteFunc(slices.Clone(m.issued.GetPredecessors()), func(p *metadata.Predecessor) bool {
+		return p.GetNodeId() == s.node && p.GetGroup() == s.name
+	})
+	isOwnPredecessor := len(predecessors) < len(m.issued.GetPredecessors())
+	s.resume(ctx, isOwnPredecessor)
+	if !s.serving {
+		s.since = s.env.Boot()
 	}
 	s.attempt, s.token, s.serving = nil, m.issued.GetToken(), true
 	s.partitions = m.issued.GetPartitions()
+	s.recordedResizable = m.recorded
 	s.crashes.Watch()
 	s.answerSearches(ctx)
-	if s.host.singleton {
-		s.settle(ctx, s.keyOf(""))
-	}
-	if s.host.perPartition {
+	switch {
+	case len(predecessors) > 0:
+		s.inherit(ctx, predecessors, s.partitions)
+	case isOwnPredecessor, s.host.perPartition && !m.recorded:
 		s.recordOwner(ctx, s.token)
+	}
+	if s.host.singleton {
+		s.addKey("", true)
+	}
+	for _, k := range s.allKeys() {
+		s.settle(ctx, k)
 	}
 }

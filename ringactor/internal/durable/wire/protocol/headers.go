@@ -7,8 +7,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 )
 
-// MaxHeaderBytes limits the [Headers] of a message to an ordinary actor, and those of its answer. Beyond it the message is
-// delivered without any headers. It is not refused, because apps written for releases that carried no headers may attach that many.
+// MaxHeaderBytes limits the [Headers] of a message to an ordinary actor, and those of its answer.
 const MaxHeaderBytes = 64 << 10
 
 // headerOverhead is what a name or a value costs in memory beside its bytes.
@@ -36,14 +35,6 @@ func (h Headers) Bytes() (size int) {
 		size += len(text) + headerOverhead
 	}
 	return size
-}
-
-// WithinLimit returns the headers, or nil and their size if they exceed [MaxHeaderBytes].
-func (h Headers) WithinLimit() (kept Headers, droppedBytes int) {
-	if size := h.Bytes(); size > MaxHeaderBytes {
-		return nil, size
-	}
-	return h, 0
 }
 
 // AddTo puts the headers into an envelope.

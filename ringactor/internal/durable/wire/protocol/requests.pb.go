@@ -147,9 +147,11 @@ type Request struct {
 	// How long before clock_us the router got the request. A server may ignore it.
 	AgeUs uint32 `protobuf:"varint,9,opt,name=age_us,json=ageUs,proto3" json:"age_us,omitempty"`
 	// Those of a message to an ordinary actor: names and values in turns. A server below feature level 12 ignores them.
-	Headers       [][]byte `protobuf:"bytes,10,rep,name=headers,proto3" json:"headers,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Headers [][]byte `protobuf:"bytes,10,rep,name=headers,proto3" json:"headers,omitempty"`
+	// The caller of an ordinary actor has named no timeout, so the server may extend it. See Reply.
+	DefaultTimeout bool `protobuf:"varint,11,opt,name=default_timeout,json=defaultTimeout,proto3" json:"default_timeout,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Request) Reset() {
@@ -259,6 +261,13 @@ func (x *Request) GetHeaders() [][]byte {
 	return nil
 }
 
+func (x *Request) GetDefaultTimeout() bool {
+	if x != nil {
+		return x.DefaultTimeout
+	}
+	return false
+}
+
 // Replies answers requests of a stream, in any order.
 type Replies struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -274,7 +283,10 @@ type Replies struct {
 	// Feature level 5. Some of those answers, so that the router needn't ask for them. The number of each is the index of its token.
 	Late []*Reply `protobuf:"bytes,7,rep,name=late,proto3" json:"late,omitempty"`
 	// The last clock_us of the router plus the time since it arrived, or 0. The router learns the round trip from it.
-	EchoUs        int64 `protobuf:"varint,8,opt,name=echo_us,json=echoUs,proto3" json:"echo_us,omitempty"`
+	EchoUs int64 `protobuf:"varint,8,opt,name=echo_us,json=echoUs,proto3" json:"echo_us,omitempty"`
+	// The last message without a sender that an ordinary server has refused in its earlier Replies, or 0. If the router
+	// still waits for that number, a refusal was lost.
+	LastRefused   uint64 `protobuf:"varint,9,opt,name=last_refused,json=lastRefused,proto3" json:"last_refused,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -365,6 +377,13 @@ func (x *Replies) GetEchoUs() int64 {
 	return 0
 }
 
+func (x *Replies) GetLastRefused() uint64 {
+	if x != nil {
+		return x.LastRefused
+	}
+	return 0
+}
+
 type Reply struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Number uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
@@ -373,7 +392,14 @@ type Reply struct {
 	// Set where the request failed. Unless its code is UNKNOWN_OUTCOME, it had no effect.
 	Failed *partition.Failed `protobuf:"bytes,3,opt,name=failed,proto3" json:"failed,omitempty"`
 	// Those of an ordinary actor's answer, as in Request.
-	Headers       [][]byte `protobuf:"bytes,4,rep,name=headers,proto3" json:"headers,omitempty"`
+	Headers [][]byte `protobuf:"bytes,4,rep,name=headers,proto3" json:"headers,omitempty"`
+	// Beside the end of an ordinary stream: no earlier stream has delivered a request from this number on either.
+	NeverDelivered bool `protobuf:"varint,5,opt,name=never_delivered,json=neverDelivered,proto3" json:"never_delivered,omitempty"`
+	// Feature level 13. Set alone: the ordinary server passes the requests that it has confirmed on to its successor, so
+	// either of them may answer.
+	HandsOver bool `protobuf:"varint,6,opt,name=hands_over,json=handsOver,proto3" json:"hands_over,omitempty"`
+	// Set beside the number only: the request waits for a move, and its default timeout is extended by so much.
+	ExtensionMs   uint64 `protobuf:"varint,7,opt,name=extension_ms,json=extensionMs,proto3" json:"extension_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -434,6 +460,27 @@ func (x *Reply) GetHeaders() [][]byte {
 		return x.Headers
 	}
 	return nil
+}
+
+func (x *Reply) GetNeverDelivered() bool {
+	if x != nil {
+		return x.NeverDelivered
+	}
+	return false
+}
+
+func (x *Reply) GetHandsOver() bool {
+	if x != nil {
+		return x.HandsOver
+	}
+	return false
+}
+
+func (x *Reply) GetExtensionMs() uint64 {
+	if x != nil {
+		return x.ExtensionMs
+	}
+	return 0
 }
 
 // Redirect says that the server ignored requests of a stream. The router sends all open requests again, in a new stream, to the leader.
@@ -529,7 +576,7 @@ const file_ringactor_internal_durable_wire_protocol_requests_proto_rawDesc = "" 
 	"\bposition\x18\x04 \x01(\x04R\bposition\x12\x1a\n" +
 	"\banswered\x18\x05 \x01(\x04R\banswered\x126\n" +
 	"\brequests\x18\x06 \x03(\v2\x1a.rivven.durable.v1.RequestR\brequests\x12\x19\n" +
-	"\bclock_us\x18\a \x01(\x03R\aclockUs\"\xc4\x02\n" +
+	"\bclock_us\x18\a \x01(\x03R\aclockUs\"\xed\x02\n" +
 	"\aRequest\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12.\n" +
@@ -543,7 +590,8 @@ const file_ringactor_internal_durable_wire_protocol_requests_proto_rawDesc = "" 
 	"\tprincipal\x18\b \x01(\tR\tprincipal\x12\x15\n" +
 	"\x06age_us\x18\t \x01(\rR\x05ageUs\x12\x18\n" +
 	"\aheaders\x18\n" +
-	" \x03(\fR\aheaders\"\x8c\x02\n" +
+	" \x03(\fR\aheaders\x12'\n" +
+	"\x0fdefault_timeout\x18\v \x01(\bR\x0edefaultTimeout\"\xaf\x02\n" +
 	"\aReplies\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x16\n" +
 	"\x06stream\x18\x02 \x01(\x04R\x06stream\x122\n" +
@@ -552,12 +600,17 @@ const file_ringactor_internal_durable_wire_protocol_requests_proto_rawDesc = "" 
 	"\tpublished\x18\x05 \x01(\bR\tpublished\x12\x18\n" +
 	"\areplied\x18\x06 \x03(\tR\areplied\x12,\n" +
 	"\x04late\x18\a \x03(\v2\x18.rivven.durable.v1.ReplyR\x04late\x12\x17\n" +
-	"\aecho_us\x18\b \x01(\x03R\x06echoUs\"\x9e\x01\n" +
+	"\aecho_us\x18\b \x01(\x03R\x06echoUs\x12!\n" +
+	"\flast_refused\x18\t \x01(\x04R\vlastRefused\"\x89\x02\n" +
 	"\x05Reply\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12.\n" +
 	"\amessage\x18\x02 \x01(\v2\x14.google.protobuf.AnyR\amessage\x123\n" +
 	"\x06failed\x18\x03 \x01(\v2\x1b.rivven.partition.v1.FailedR\x06failed\x12\x18\n" +
-	"\aheaders\x18\x04 \x03(\fR\aheaders\"\x98\x01\n" +
+	"\aheaders\x18\x04 \x03(\fR\aheaders\x12'\n" +
+	"\x0fnever_delivered\x18\x05 \x01(\bR\x0eneverDelivered\x12\x1d\n" +
+	"\n" +
+	"hands_over\x18\x06 \x01(\bR\thandsOver\x12!\n" +
+	"\fextension_ms\x18\a \x01(\x04R\vextensionMs\"\x98\x01\n" +
 	"\bRedirect\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x16\n" +
 	"\x06stream\x18\x02 \x01(\x04R\x06stream\x12\x12\n" +

@@ -134,6 +134,16 @@ func (m *Request) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0x7a
 	}
+	if m.DefaultTimeout {
+		i--
+		if m.DefaultTimeout {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x58
+	}
 	if len(m.Headers) > 0 {
 		for iNdEx := len(m.Headers) - 1; iNdEx >= 0; iNdEx-- {
 			i -= len(m.Headers[iNdEx])
@@ -237,6 +247,11 @@ func (m *Replies) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.LastRefused != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.LastRefused))
+		i--
+		dAtA[i] = 0x48
+	}
 	if m.EchoUs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.EchoUs))
 		i--
@@ -334,6 +349,31 @@ func (m *Reply) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.ExtensionMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ExtensionMs))
+		i--
+		dAtA[i] = 0x38
+	}
+	if m.HandsOver {
+		i--
+		if m.HandsOver {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x30
+	}
+	if m.NeverDelivered {
+		i--
+		if m.NeverDelivered {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x28
 	}
 	if len(m.Headers) > 0 {
 		for iNdEx := len(m.Headers) - 1; iNdEx >= 0; iNdEx-- {
@@ -514,6 +554,9 @@ func (m *Request) SizeVT() (n int) {
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
 	}
+	if m.DefaultTimeout {
+		n += 2
+	}
 	l = len(m.Baggage)
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
@@ -562,6 +605,9 @@ func (m *Replies) SizeVT() (n int) {
 	if m.EchoUs != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.EchoUs))
 	}
+	if m.LastRefused != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.LastRefused))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -588,6 +634,15 @@ func (m *Reply) SizeVT() (n int) {
 			l = len(b)
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
+	}
+	if m.NeverDelivered {
+		n += 2
+	}
+	if m.HandsOver {
+		n += 2
+	}
+	if m.ExtensionMs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.ExtensionMs))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1110,6 +1165,26 @@ func (m *Request) UnmarshalVT(dAtA []byte) error {
 			m.Headers = append(m.Headers, make([]byte, postIndex-iNdEx))
 			copy(m.Headers[len(m.Headers)-1], dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 11:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field DefaultTimeout", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.DefaultTimeout = bool(v != 0)
 		case 15:
 			if wireType != 2 {
 				return fmt.Errorf("proto: wrong wireType = %d for field Baggage", wireType)
@@ -1402,6 +1477,25 @@ func (m *Replies) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 9:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field LastRefused", wireType)
+			}
+			m.LastRefused = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.LastRefused |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -1576,6 +1670,65 @@ func (m *Reply) UnmarshalVT(dAtA []byte) error {
 			m.Headers = append(m.Headers, make([]byte, postIndex-iNdEx))
 			copy(m.Headers[len(m.Headers)-1], dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 5:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field NeverDelivered", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.NeverDelivered = bool(v != 0)
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field HandsOver", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.HandsOver = bool(v != 0)
+		case 7:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ExtensionMs", wireType)
+			}
+			m.ExtensionMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.ExtensionMs |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -1,0 +1,90 @@
+package ordinary
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"go.uber.org/zap"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/status/finding"
+)
+
+// blockedAfter is for how long an actor may handle one message, or be stopping, before the status reports it. The
+// server looks each renewInterval, so that a message costs no reading of the clock.
+const blockedAfter = 10 * time.Second
+
+// leaveBehind treats an actor that doesn't stop as if it had. A goroutine can't be ended from outside, and protoactor
+// stops a parent only after its children, so the node could otherwise never stop.
+func (s *server) leaveBehind(ctx actor.Context, a *activation) {
+	if a.leftBehind {
+		return
+	}
+	a.leftBehind = true
+	a.stop(ctx.ActorSystem())
+	ctx.Stop(a.pid) // whatever it awaits
+	a.reason.Store(uint32(StopReplaced))
+	s.leftBehind = append(s.leftBehind, a)
+	s.warn("an actor has not stopped in time, and is left behind",
+		zap.String("key", a.identity.Key), zap.Duration("stop_timeout", s.host.settings.StopTimeout))
+	s.env.After(0, ctx.Self(), &actor.Terminated{Who: actor.NewPID(a.pid.GetAddress(), a.pid.GetId())})
+}
+
+// reviewBlocked shows in the node's status whether actors block.
+func (s *server) reviewBlocked(system *actor.ActorSystem) {
+	s.leftBehind = slices.DeleteFunc(s.leftBehind, func(a *activation) bool {
+		_, runs := system.ProcessRegistry.GetLocal(a.pid.GetId())
+		return !runs && a.working.Load() == 0
+	})
+	blocked, now := slices.Clone(s.leftBehind), s.env.Boot()
+	for e := s.byUse.Front(); e != nil; e = e.Next() {
+		if a := keyAt(e).activation; a != nil && a.isBlocked(now, s.host.settings.StopTimeout) {
+			blocked = append(blocked, a)
+		}
+	}
+	if len(blocked) == s.blocked {
+		return
+	}
+	p := actors.Problem{Cause: finding.ActorBlocked.Cause, Group: s.name}
+	if len(blocked) > 0 {
+		key := blocked[0].identity.Key
+		p.Message = fmt.Sprintf("actors of kind %s don't return from a message, or don't stop (%d)", s.id.Kind, len(blocked))
+		p.NextStep = "a dump of the node's goroutines shows where they wait; deploy actors that don't block, " +
+			"because only a restart ends these calls"
+		if key != "" {
+			p.Private = fmt.Sprintf("key %.100q", key)
+		}
+		if len(blocked) > s.blocked {
+			s.warn("an actor blocks", zap.String("key", key), zap.Int("actors", len(blocked)))
+		}
+	}
+	s.blocked = len(blocked)
+	actors.ReportProblem(system, p)
+}
+
+// isBlocked reports whether the actor has had work at each call for long, and has begun no turn. No middleware sees the
+// continuations of ReenterAfter, so one that blocks shows only by the messages that wait.
+func (a *activation) isBlocked(now, stopTimeout time.Duration) bool {
+	turns, isEnding := a.turns.Load(), a.ending.Load()
+	waiting, _ := a.mailbox.size()
+	hasWork := a.depth.Load() > 0 || a.working.Load() > 0 || isEnding ||
+		waiting > 0 && !a.suspended
+	if turns != a.seenTurns || !hasWork {
+		a.seenTurns, a.seenAt = turns, now
+		return false
+	}
+	if isEnding { // it may also wait for a child that blocks
+		return now-a.seenAt >= max(blockedAfter, stopTimeout)
+	}
+	return now-a.seenAt >= blockedAfter
+}
+
+// beginTurn and endTurn surround the handling of each message. Turns nest when stashed messages are handled.
+func (a *activation) beginTurn() {
+	a.turns.Add(1)
+	a.depth.Add(1)
+}
+
+func (a *activation) endTurn() { a.depth.Add(-1) }

@@ -1,0 +1,390 @@
+//go:build long
+
+package scenarios_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/node"
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+	"github.com/hupe1980/rivven-cluster/testkit"
+)
+
+// meters records what the actors of a kind do with numbered messages, which take time.
+type meters struct {
+	w          *testkit.World
+	kind       ringactor.Kind
+	perMessage time.Duration
+	toStop     time.Duration
+
+	sent    map[string]int64
+	handled map[string][]int64
+	owners  map[string]*meterRun // the last actor that has handled a message to the key
+	runs    []*meterRun
+	letters []*ringactor.DeadLetter
+	events  []*actor.DeadLetterEvent
+	// mayOverlap is set if the script freezes a node, or lets an actor take too long.
+	mayOverlap bool
+}
+
+type meterRun struct {
+	id      ringactor.Identity
+	system  *actor.ActorSystem
+	reason  ringactor.StopReason
+	stopped bool
+}
+
+func (m *meters) produce() actor.Actor {
+	run := &meterRun{}
+	sleep := func(d time.Duration) func(context.Context, ringactor.Node) error {
+		return func(ctx context.Context, _ ringactor.Node) error { return testkit.Sleep(context.WithoutCancel(ctx), d) }
+	}
+	return actor.ReceiveFunc(func(ctx actor.Context) {
+		switch message := ctx.Message().(type) {
+		case *actor.Started:
+			run.id, run.system = ringactor.IdentityOf(ctx), ctx.ActorSystem()
+			m.runs = append(m.runs, run)
+		case *actor.Stopping:
+			run.reason = ringactor.StopReasonOf(ctx)
+			ringactor.Await(ctx, func(ctx context.Context, n ringactor.Node) error {
+				defer func() { run.stopped = true }()
+				return sleep(m.toStop)(ctx, n)
+			}, nil)
+		case *wrapperspb.StringValue:
+			var key string
+			var number int64
+			_, _ = fmt.Sscan(message.GetValue(), &key, &number)
+			if last := m.owners[key]; last != nil && last != run && !m.mayOverlap {
+				m.w.Require("handover: actors don't overlap", last.stopped, "%+v runs beside %+v", run.id, last.id)
+				m.w.Require("handover: tokens rise", run.id.Token > last.id.Token, "%+v after %+v", run.id, last.id)
+			}
+			m.owners[key] = run
+			ringactor.Await(ctx, sleep(m.perMessage), func(error) {
+				m.handled[key] = append(m.handled[key], number)
+				if ctx.Sender() != nil {
+					ctx.Respond(wrapperspb.Int64(number))
+				}
+			})
+		}
+	})
+}
+
+func (m *meters) next(key string) *wrapperspb.StringValue {
+	m.sent[key]++
+	return wrapperspb.String(fmt.Sprint(key, " ", m.sent[key]))
+}
+
+func (m *meters) tell(from *testkit.Node, key string, count int) {
+	for range count {
+		from.System().Root.Send(m.kind.PID(key), m.next(key))
+	}
+}
+
+// ownerOf sends a first message to a key, and returns the node of its actor.
+func (m *meters) ownerOf(key string) *testkit.Node {
+	m.tell(m.w.Node(1), key, 1)
+	m.requireAll(10 * time.Second)
+	nodes := m.w.Nodes()
+	at := slices.IndexFunc(nodes, func(n *testkit.Node) bool { return m.owners[key] != nil && n.System() == m.owners[key].system })
+	return nodes[max(at, 0)]
+}
+
+// requireAll requires that each message is handled once, and in the order in which they were sent.
+func (m *meters) requireAll(limit time.Duration) {
+	m.w.RunUntil(func() bool {
+		for key, count := range m.sent {
+			if int64(len(m.handled[key])) < count {
+				return len(m.letters) > 0
+			}
+		}
+		return true
+	}, limit)
+	m.w.Require("handover: no message is lost", len(m.letters) == 0, "%d dead letters, such as %v", len(m.letters), append(m.letters, nil)[0])
+	for key, count := range m.sent {
+		got := m.handled[key]
+		m.w.Require("handover: no message is lost", int64(len(got)) == count, "key %s got %d of %d", key, len(got), count)
+		m.w.Require("handover: messages keep their order", slices.IsSorted(got), "key %s got %v", key, got)
+	}
+}
+
+var meterKinds = []struct {
+	name string
+	make func(*actor.Props) ringactor.Kind
+}{
+	{"per partition", func(p *actor.Props) ringactor.Kind { return ringactor.PerPartition("meter", 1, p) }},
+	{"by key", func(p *actor.Props) ringactor.Kind { return ringactor.Actors("meter", p, ringactor.Partitions(1)) }},
+	{"singleton", func(p *actor.Props) ringactor.Kind { return ringactor.Singleton("meter", p) }},
+}
+
+func playMeters(t *testing.T, nodes int, kind func(*actor.Props) ringactor.Kind, script func(*testkit.World, *meters)) {
+	t.Helper()
+	m := &meters{}
+	m.kind = kind(actor.PropsFromProducer(m.produce))
+	s := testkit.Scenario{Nodes: nodes, Kinds: []ringactor.Kind{m.kind}, Configure: func(_ int, cfg *node.Config) { cfg.Raft.Profile = "" }}
+	s.OnStart = func(_ *testkit.World, n *testkit.Node) {
+		n.System().EventStream.Subscribe(func(event any) {
+			switch event := event.(type) {
+			case *ringactor.DeadLetter:
+				m.letters = append(m.letters, event)
+			case *actor.DeadLetterEvent:
+				m.events = append(m.events, event)
+			}
+		})
+	}
+	play(t, s, func(w *testkit.World) {
+		*m = meters{w: w, kind: m.kind, perMessage: 10 * time.Millisecond, sent: map[string]int64{}, handled: map[string][]int64{}, owners: map[string]*meterRun{}}
+		w.RunFor(50 * time.Second) // until the leaders are balanced
+		script(w, m)
+	})
+}
+
+func eachMeterKind(t *testing.T, nodes int, options []ringactor.KindOption, script func(*testkit.World, *meters)) {
+	for _, k := range meterKinds {
+		t.Run(k.name, func(t *testing.T) {
+			playMeters(t, nodes, func(p *actor.Props) ringactor.Kind { return k.make(p).With(options...) }, script)
+		})
+	}
+}
+
+// The backlog takes 30 s. The node that has sent it is gone, and newer messages come from another.
+func TestScenarioHandoverOfABacklog(t *testing.T) {
+	moves := []struct {
+		name string
+		do   func(*testkit.World, *testkit.Node)
+	}{
+		{"stop", func(_ *testkit.World, owner *testkit.Node) { owner.Leave(20 * time.Second) }},
+		{"transfer", func(w *testkit.World, _ *testkit.Node) { askPartition(w, "meter", 0, &consensus.TransferLeadership{}) }},
+		{"drain", func(w *testkit.World, owner *testkit.Node) {
+			generation := w.View().Table().Node(owner.NodeID()).GetGeneration()
+			proposeThrough(w, owner, &metadata.UpdateNode{NodeId: owner.NodeID(), Generation: generation, Drain: new(true)})
+		}},
+	}
+	for _, move := range moves {
+		t.Run(move.name, func(t *testing.T) {
+			eachMeterKind(t, 4, nil, func(w *testkit.World, m *meters) {
+				owner := m.ownerOf("a")
+				first, others := m.owners["a"], w.NodesWithout(owner)
+				m.tell(others[0], "a", 3000)
+				w.RunFor(100 * time.Millisecond)
+				others[0].Leave(20 * time.Second)
+				w.RunUntil(func() bool { return !others[0].Up() }, 20*time.Second)
+				others[0].Restart()
+				w.RunFor(3 * time.Second)
+				move.do(w, owner)
+				for range 100 {
+					m.tell(others[1], "a", 1)
+					w.RunFor(50 * time.Millisecond)
+				}
+				m.requireAll(time.Minute)
+				w.Require("the actor knows that it moves", first.reason == ringactor.StopMoving, "%+v", first)
+				w.Require("the runtime's dead letters stay out of the app's stream", len(m.events) == 0, "%#v", append(m.events, nil)[0])
+			})
+		})
+	}
+}
+
+func TestScenarioHandoverAnswersRequests(t *testing.T) {
+	eachMeterKind(t, 3, nil, func(w *testkit.World, m *meters) {
+		owner := m.ownerOf("a")
+		from := w.NodesWithout(owner)[0]
+		caller := w.ProbeOn(from, "caller")
+		for range 500 {
+			caller.Send(m.kind.PID("a"), m.next("a"))
+		}
+		w.RunFor(50 * time.Millisecond)
+		owner.Leave(20 * time.Second)
+		for number := range int64(500) {
+			answer := testkit.ExpectMsg[*wrapperspb.Int64Value](caller, 5*time.Second)
+			w.Require("handover: requests are answered", answer.GetValue() == number+2, "%v for %d", answer, number+2)
+		}
+	})
+}
+
+// The mailbox is nearly full, and as many messages again arrive while the actor saves for 15 s.
+func TestScenarioHandoverWaitsForTheStopTimeout(t *testing.T) {
+	options := []ringactor.KindOption{ringactor.StopTimeout(20 * time.Second), ringactor.MailboxLimit(400)}
+	eachMeterKind(t, 3, options, func(w *testkit.World, m *meters) {
+		owner := m.ownerOf("a")
+		from := w.NodesWithout(owner)[0]
+		m.toStop = 15 * time.Second
+		m.tell(from, "a", 399)
+		w.RunFor(50 * time.Millisecond)
+		owner.Leave(time.Minute)
+		w.RunFor(time.Second)
+		m.tell(from, "a", 400)
+		patient, hasty := w.ProbeOn(from, "patient"), w.ProbeOn(from, "hasty")
+		patient.Send(m.kind.PID("a"), m.next("a"))
+		hasty.Send(m.kind.PID("a"), &ringactor.Call{Message: wrapperspb.String("a 0"), Timeout: 5 * time.Second})
+		failure := testkit.ExpectMsg[*ringactor.Failed](hasty, 5*time.Second)
+		w.Require("a request that expires has had no effect", failure.GetCode() == partition.CodeUnavailable, "%v", failure)
+		testkit.ExpectMsg[*wrapperspb.Int64Value](patient, 30*time.Second)
+		m.requireAll(time.Minute)
+		m.toStop = 0
+	})
+}
+
+func TestScenarioHandoverLeavesABlockedActorBehind(t *testing.T) {
+	eachMeterKind(t, 3, nil, func(w *testkit.World, m *meters) {
+		owner := m.ownerOf("a")
+		from := w.NodesWithout(owner)[0]
+		m.perMessage, m.mayOverlap = time.Hour, true
+		from.System().Root.Send(m.kind.PID("a"), wrapperspb.String("blocks 0"))
+		w.RunFor(time.Second)
+		m.perMessage = time.Millisecond
+		m.tell(from, "a", 100)
+		w.RunFor(time.Second)
+		owner.Leave(time.Minute)
+		m.requireAll(5 * time.Second)
+		w.Require("the node stops", w.RunUntil(func() bool { return !owner.Up() }, 3*time.Second), "it still runs")
+	})
+}
+
+func TestScenarioHandoverWithoutMessagesIsQuick(t *testing.T) {
+	eachMeterKind(t, 3, nil, func(w *testkit.World, m *meters) {
+		owner := m.ownerOf("a")
+		owner.Leave(time.Minute)
+		w.Require("the node stops within a second", w.RunUntil(func() bool { return !owner.Up() }, time.Second), "it still runs")
+	})
+}
+
+// requireAccounted requires that each message to a key is handled or a dead letter, and that some are dead letters.
+func (m *meters) requireAccounted(key string, why error) {
+	seen := map[string]int{}
+	for _, number := range m.handled[key] {
+		seen[fmt.Sprint(key, " ", number)]++
+	}
+	for _, letter := range m.letters {
+		message, _ := letter.Message.(*wrapperspb.StringValue)
+		seen[message.GetValue()]++
+		m.w.Require("a dead letter has its reason", errors.Is(letter.Err, why) && letter.Kind == "meter" && letter.Key == key, "%+v", letter)
+	}
+	ok := int64(len(seen)) == m.sent[key] && len(seen) == len(m.handled[key])+len(m.letters) && len(m.letters) > 0
+	m.w.Require("handover: what is dropped is a dead letter", ok, "%d sent, %d handled, %d dead", m.sent[key], len(m.handled[key]), len(m.letters))
+	m.w.Require("protoactor's subscribers see them too", len(m.events) == len(m.letters), "%d of %d", len(m.events), len(m.letters))
+}
+
+func TestScenarioHandoverWithoutASuccessor(t *testing.T) {
+	eachMeterKind(t, 1, nil, func(w *testkit.World, m *meters) {
+		only := m.ownerOf("a")
+		m.tell(only, "a", 500)
+		w.RunFor(50 * time.Millisecond)
+		only.Leave(20 * time.Second)
+		w.Require("the node stops", w.RunUntil(func() bool { return !only.Up() }, 4*time.Second), "it still runs")
+		w.Require("the actor has gone on for two seconds", len(m.handled["a"]) > 150, "%d handled", len(m.handled["a"]))
+		m.requireAccounted("a", ringactor.ErrUnavailable)
+		only.Restart()
+	})
+}
+
+func TestScenarioHandoverIsImpossibleAfterACut(t *testing.T) {
+	eachMeterKind(t, 3, nil, func(w *testkit.World, m *meters) {
+		owner := m.ownerOf("a")
+		first := m.owners["a"]
+		m.tell(w.NodesWithout(owner)[0], "a", 3000)
+		w.RunFor(time.Second)
+		isolateFor(w, owner, 15*time.Second)
+		w.RunFor(20 * time.Second)
+		w.Require("the actor knows that it was replaced", first.reason == ringactor.StopReplaced, "%+v", first)
+		m.requireAccounted("a", ringactor.ErrUnavailable)
+	})
+}
+
+func TestScenarioFloodGivesDeadLetters(t *testing.T) {
+	playMeters(t, 3, meterKinds[0].make, func(w *testkit.World, m *meters) {
+		from := w.NodesWithout(m.ownerOf("a"))[0]
+		m.perMessage = time.Millisecond
+		m.tell(from, "a", 30_000)
+		w.RunFor(30 * time.Second)
+		m.requireAccounted("a", ringactor.ErrBusy)
+	})
+}
+
+func TestScenarioMistakesGiveDeadLetters(t *testing.T) {
+	playMeters(t, 3, meterKinds[0].make, func(w *testkit.World, m *meters) {
+		large := &actor.MessageEnvelope{Message: wrapperspb.Int64(1)}
+		large.SetHeader("tenant", string(make([]byte, 64<<10)))
+		spawnOn(w, w.Node(1), "sender", func(ctx actor.Context) {
+			if _, ok := ctx.Message().(*actor.Started); ok {
+				ctx.Send(m.kind.PID("a"), "no protobuf")
+				ctx.Watch(m.kind.PID("a"))
+				ctx.Send(m.kind.PID(ringactor.PartitionKey(1)), wrapperspb.Int64(1))
+				ctx.Send(m.kind.PID("a"), large)
+				ctx.Send(ringactor.Kind{Name: "missing"}.PID("a"), wrapperspb.Int64(1))
+			}
+			_, isTerminated := ctx.Message().(*actor.Terminated)
+			w.Require("a key never ends", !isTerminated, "it has")
+		})
+		w.RunFor(time.Second)
+		want := []error{ringactor.ErrInvalid, ringactor.ErrInvalid, ringactor.ErrInvalid, ringactor.ErrTooLarge, ringactor.ErrNotFound}
+		ok := slices.EqualFunc(m.letters, want, func(letter *ringactor.DeadLetter, err error) bool { return errors.Is(letter.Err, err) })
+		w.Require("each mistake is a dead letter", ok, "%d of %d", len(m.letters), len(want))
+	})
+}
+
+func TestScenarioResizeKeepsMessages(t *testing.T) {
+	kinds := map[string]func(*actor.Props) ringactor.Kind{
+		"per partition": func(p *actor.Props) ringactor.Kind {
+			return ringactor.PerPartition("meter", 12, p, ringactor.Resizable())
+		},
+		"by key": func(p *actor.Props) ringactor.Kind {
+			return ringactor.Actors("meter", p, ringactor.Partitions(12), ringactor.Resizable())
+		},
+	}
+	for name, kind := range kinds {
+		t.Run(name, func(t *testing.T) {
+			playMeters(t, 5, kind, func(w *testkit.World, m *meters) {
+				m.perMessage = 100 * time.Millisecond
+				tellAll := func(count int) {
+					for i := range 24 {
+						m.tell(w.Node(1+i%5), fmt.Sprint("device-", i), count)
+					}
+				}
+				for _, partitions := range []uint32{24, 6, 7} {
+					tellAll(40)
+					w.RunFor(100 * time.Millisecond)
+					err := ringactor.Resize(t.Context(), w.Node(2), m.kind, partitions)
+					w.Require("a kind is resized", err == nil && w.View().Table().Kind("meter") != nil, "%v", err)
+					for range 10 {
+						tellAll(1)
+						w.RunFor(200 * time.Millisecond)
+					}
+				}
+				m.requireAll(5 * time.Minute)
+				w.RunFor(time.Minute)
+				w.Require("the kind has its new size", w.View().Table().Kind("meter").GetPartitions() == 7, "%v", w.View().Table().Kind("meter"))
+				for _, run := range m.runs {
+					w.Require("only actors of the new partitions run", run.stopped || run.id.Partition < 7, "%+v", run)
+				}
+				for _, n := range w.Nodes() { // a program's number never resizes a kind
+					n.Leave(20 * time.Second)
+					w.RunUntil(func() bool { return !n.Up() }, 20*time.Second)
+					n.Restart()
+					w.RunFor(3 * time.Second)
+				}
+				tellAll(1)
+				m.requireAll(time.Minute)
+				w.Require("the size stays", w.View().Table().Kind("meter").GetPartitions() == 7, "%v", w.View().Table().Kind("meter"))
+			})
+		})
+	}
+}
+
+func TestScenarioResizeNeedsTheOption(t *testing.T) {
+	eachMeterKind(t, 3, nil, func(w *testkit.World, m *meters) {
+		err := ringactor.Resize(t.Context(), w.Node(1), m.kind, 2)
+		w.Require("a kind without the option isn't resized", errors.Is(err, ringactor.ErrInvalid), "%v", err)
+		err = ringactor.Resize(t.Context(), w.Node(1), ringactor.Kind{Name: "missing"}, 2)
+		w.Require("a missing kind isn't resized", errors.Is(err, ringactor.ErrNotFound), "%v", err)
+	})
+}

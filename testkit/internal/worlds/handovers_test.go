@@ -1,0 +1,281 @@
+package worlds_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/node"
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/testkit"
+)
+
+// TestHandovers sends numbered messages to slow actors, while an operator restarts and adds nodes, moves partitions and
+// resizes the kind. In two seeds of three, faults hit in the middle of that.
+func TestHandovers(t *testing.T) {
+	testkit.Run(t, testkit.Scenario{Vary: varyHandovers, Parallel: true})
+}
+
+const (
+	handoverKeys = 8
+	handoverTime = 20 * time.Second
+)
+
+// handoverFaults says what a seed does beside the planned moves.
+type handoverFaults int
+
+const (
+	onlyPlanned handoverFaults = iota
+	freezesAndCuts
+	alsoKills
+)
+
+type handovers struct {
+	*testkit.World
+	kind   ringactor.Kind
+	faults handoverFaults
+	rand   *rand.Rand
+
+	messages  []*handoverMessage // the index is the number
+	open      int                // how many of them are neither handled nor dead
+	keys      [handoverKeys]handoverKey
+	lastCrash time.Duration
+	leaving   *testkit.Node
+	joined    bool
+	over      bool
+}
+
+type handoverMessage struct {
+	key     int
+	sender  *node.Node
+	sentAt  time.Duration
+	handled bool
+	dead    error
+}
+
+// handoverKey is a store that fences by key.
+type handoverKey struct {
+	owner    *handoverActor
+	last     map[*node.Node]int64 // by sender
+	servedAt time.Duration        // when the last message was sent that the store has accepted
+}
+
+type handoverActor struct {
+	h       *handovers
+	token   uint64
+	stopped bool
+}
+
+func varyHandovers(r *rand.Rand, s *testkit.Scenario) {
+	h := &handovers{faults: handoverFaults(r.IntN(3))}
+	props := actor.PropsFromProducer(func() actor.Actor { return &handoverActor{h: h} })
+	switch r.IntN(5) {
+	case 0:
+		h.kind = ringactor.Singleton("meter", props)
+	case 1, 2:
+		h.kind = ringactor.Actors("meter", props, ringactor.Partitions(4), ringactor.Resizable())
+	default:
+		h.kind = ringactor.PerPartition("meter", 4, props, ringactor.Resizable())
+	}
+	s.Nodes = 4
+	s.For = handoverTime + 25*time.Second // the kit then crashes the nodes that are still stopping
+	s.Kinds, s.Setup, s.Serve = []ringactor.Kind{h.kind}, h.setup, h.serve
+	s.OnStart = func(_ *testkit.World, n *testkit.Node) { n.System().EventStream.Subscribe(h.onEvent) }
+}
+
+func (a *handoverActor) Receive(ctx actor.Context) {
+	h := a.h
+	sleep := func(most time.Duration) func(context.Context, ringactor.Node) error {
+		d := time.Duration(h.rand.Int64N(int64(most)))
+		return func(ctx context.Context, _ ringactor.Node) error { return testkit.Sleep(ctx, d) }
+	}
+	switch m := ctx.Message().(type) {
+	case *actor.Started:
+		a.token = ringactor.IdentityOf(ctx).Token
+	case *actor.Stopping:
+		save := sleep(time.Duration(1+h.rand.IntN(2)*1500) * time.Millisecond)
+		ringactor.Await(ctx, func(ctx context.Context, n ringactor.Node) error {
+			defer func() { a.stopped = true }()
+			return save(ctx, n)
+		}, nil)
+	case *wrapperspb.Int64Value:
+		a.handle(m.GetValue())
+		ringactor.Await(ctx, sleep(40*time.Millisecond), func(error) {
+			if ctx.Sender() != nil {
+				ctx.Respond(m)
+			}
+		})
+	}
+}
+
+func (a *handoverActor) handle(number int64) {
+	h := a.h
+	m := h.messages[number]
+	k := &h.keys[m.key]
+	h.Require("handovers: a message is handled at most once", !m.handled, "%d comes again", number)
+	h.Require("handovers: a dropped message has no effect", m.dead == nil || errors.Is(m.dead, ringactor.ErrUnknownOutcome), "%d: %v", number, m.dead)
+	if m.handled = true; m.dead == nil {
+		h.open--
+	}
+	if k.owner != nil && k.owner != a {
+		h.Require("handovers: planned moves don't overlap", h.faults != onlyPlanned || k.owner.stopped, "%d beside %d", a.token, k.owner.token)
+		h.Sometimes("an actor is fenced", a.token < k.owner.token)
+		if a.token < k.owner.token {
+			return
+		}
+		h.Sometimes("a message is inherited", h.Now()-m.sentAt > 2*time.Second)
+	}
+	k.owner, k.servedAt = a, m.sentAt
+	h.Require("handovers: messages keep their order", number >= k.last[m.sender], "%d after %d", number, k.last[m.sender])
+	k.last[m.sender] = number
+}
+
+func (h *handovers) onEvent(event any) {
+	switch event := event.(type) {
+	case *ringactor.DeadLetter:
+		number, _ := event.Message.(*wrapperspb.Int64Value)
+		h.onDropped(number.GetValue(), event.Err)
+	case *actor.DeadLetterEvent:
+		_, isOwn := event.Message.(*wrapperspb.Int64Value)
+		h.Require("handovers: only the app's messages are dead letters", isOwn, "%T to %v", event.Message, event.PID)
+	}
+}
+
+func (h *handovers) onDropped(number int64, why error) {
+	m, isUnknown := h.messages[number], errors.Is(why, ringactor.ErrUnknownOutcome)
+	isLate := strings.HasSuffix(why.Error(), "node is stopping") || strings.HasSuffix(why.Error(), "starting or stopping")
+	h.Require("handovers: planned moves lose no message", h.faults != onlyPlanned || isLate && !isUnknown, "%d: %v", number, why)
+	h.Require("handovers: a dropped message has no effect", !m.handled || isUnknown, "%d: %v", number, why)
+	if m.dead == nil && !m.handled {
+		h.open--
+	}
+	m.dead = why
+}
+
+// serve sends bursts, so that some mailboxes have a backlog of several seconds.
+func (h *handovers) serve(ctx context.Context, n *node.Node) error {
+	pause := func() time.Duration {
+		if h.Now() > handoverTime { // only to see that all keys are served
+			return time.Second
+		}
+		return time.Duration(h.rand.IntN(300)) * time.Millisecond
+	}
+	for !h.over && testkit.Sleep(ctx, pause()) == nil {
+		key, count := h.rand.IntN(handoverKeys), 1
+		if h.rand.IntN(8) == 0 && h.open < 400 && h.Now() < handoverTime {
+			count = 200
+		}
+		for range count {
+			h.messages = append(h.messages, &handoverMessage{key: key, sender: n, sentAt: h.Now()})
+			h.open++
+			n.System().Root.Send(h.kind.PID(fmt.Sprint(key)), wrapperspb.Int64(int64(len(h.messages)-1)))
+		}
+	}
+	return nil
+}
+
+func (h *handovers) setup(w *testkit.World) {
+	h.World, h.rand = w, w.Rand("handovers")
+	for i := range h.keys {
+		h.keys[i].last = map[*node.Node]int64{}
+	}
+	w.After(3*time.Second, h.operate)
+	w.Eventually("handovers: every key is served again", 2*time.Minute, func(testkit.View) error {
+		for key, k := range h.keys {
+			if k.servedAt < handoverTime {
+				return fmt.Errorf("key %d is not", key)
+			}
+		}
+		h.over = true
+		return nil
+	})
+	w.Eventually("handovers: each message is handled or a dead letter", 4*time.Minute, func(testkit.View) error {
+		if !h.over {
+			return errors.New("the senders still run")
+		}
+		for number := len(h.messages) - 1; h.open > 0 && number >= 0 && h.messages[number].sentAt > h.lastCrash; number-- {
+			if m := h.messages[number]; !m.handled && m.dead == nil {
+				return fmt.Errorf("%d, which was sent at %v, is neither", number, m.sentAt)
+			}
+		}
+		return nil
+	})
+}
+
+func (h *handovers) operate() {
+	if h.Now() > handoverTime-2*time.Second {
+		return
+	}
+	h.After(time.Duration(200+h.rand.IntN(3000))*time.Millisecond, h.operate)
+	n := h.Nodes()[h.rand.IntN(len(h.Nodes()))]
+	k := h.View().Table().Kind(h.kind.Name)
+	if k == nil || !n.Up() || n == h.leaving {
+		return
+	}
+	switch step := h.rand.IntN(8); {
+	case step < 3 && h.leaving == nil:
+		h.restart(n)
+	case step == 3 && !h.joined:
+		h.joined = true
+		h.AddNode().Restart()
+	case step < 6:
+		p := h.View().Table().KindPartition(k.GetName(), uint32(h.rand.IntN(int(k.GetPartitions()))))
+		n.Request(actors.RaftName(k.Group(p).Name()), &consensus.TransferLeadership{}, 10*time.Second, func(any, error) {})
+	default:
+		partitions := uint32(1 + h.rand.IntN(6))
+		n.Go("resize", func(ctx context.Context, n *node.Node) error {
+			err := ringactor.Resize(ctx, n, h.kind, partitions)
+			h.Sometimes("a kind shrinks", err == nil && partitions < k.GetPartitions())
+			return nil
+		})
+	}
+	if h.faults != onlyPlanned && h.rand.IntN(2) == 0 {
+		h.After(time.Duration(h.rand.IntN(1+h.rand.IntN(2500)))*time.Millisecond, h.disturb)
+	}
+}
+
+// restart stops a node in good order. The next one waits until this one has been back for a while.
+func (h *handovers) restart(n *testkit.Node) {
+	h.leaving = n
+	n.Leave(time.Minute)
+	var check func()
+	check = func() {
+		if n.Up() {
+			h.After(100*time.Millisecond, check)
+			return
+		}
+		n.Restart()
+		h.After(3*time.Second, func() { h.leaving = nil })
+	}
+	check()
+}
+
+func (h *handovers) disturb() {
+	nodes := h.Nodes()
+	n, other := nodes[h.rand.IntN(len(nodes))], nodes[h.rand.IntN(len(nodes))]
+	during := time.Duration(500+h.rand.IntN(8000)) * time.Millisecond
+	switch fault := h.rand.IntN(3); {
+	case !n.Up() || h.Now() >= handoverTime:
+	case fault == 0 && h.faults == alsoKills:
+		h.lastCrash = h.Now()
+		n.Crash(testkit.KeepPageCache)
+		h.After(during/4, func() {
+			if !n.Up() {
+				n.Restart()
+			}
+		})
+	case fault == 1 && n != other:
+		h.Net().CutFor(n.ID(), other.ID(), during)
+	default:
+		n.Pause(during)
+	}
+}
