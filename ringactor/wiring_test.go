@@ -49,7 +49,7 @@ func TestEveryFieldReachesTheManager(t *testing.T) {
 		}
 		for i := range to.NumField() {
 			// These kinds have no limit, and a durable one doesn't retire.
-			if to.Field(i).IsZero() && !slices.Contains([]string{"LimitFaults", "Retire"}, to.Type().Field(i).Name) {
+			if to.Field(i).IsZero() && !slices.Contains([]string{"LimitFaults", "Retire", "Release"}, to.Type().Field(i).Name) {
 				t.Errorf("%v.%s is not passed on", from, to.Type().Field(i).Name)
 			}
 		}

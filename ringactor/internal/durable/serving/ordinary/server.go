@@ -64,6 +64,7 @@ type server struct {
 	inheritance    *inheritance // nil unless predecessors have actors or messages
 	departure      *departure   // nil while it serves, and once its successors have all that was left
 	departureAlarm actors.Alarm
+	askedWith      map[uint32]uint64 // the highest token of a successor, by its partition
 	retirement     *retirement       // nil unless a [Retire] has no answer yet
 	release        *release          // the same for a [Release]
 	yields         []*handover.Yield // transfers that wait for the actors
@@ -102,6 +103,7 @@ func newServer(h *Host, id partition.Group, sessions map[uint64]*session) *serve
 	return &server{
 		host: h, id: id, name: id.Name(), sessions: sessions,
 		searches: map[uint64]*actor.PID{}, keys: map[string]*key{}, byActor: map[string]*key{},
+		askedWith: map[uint32]uint64{},
 	}
 }
 

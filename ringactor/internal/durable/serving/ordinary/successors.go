@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/deadletters"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
 // pageBytes limits the messages of one answer to a successor, unless a single one is larger. It also limits the keys.
@@ -29,15 +30,18 @@ type successor struct {
 
 // onInherit answers a successor.
 func (s *server) onInherit(ctx actor.Context, m *protocol.Inherit) {
-	if ctx.Sender() == nil || m.GetPartition() >= m.GetPartitions() {
+	if ctx.Sender() == nil || m.GetPartition() >= min(m.GetPartitions(), metadata.MaxKindPartitions) {
 		return
 	}
 	answer := &protocol.Inherited{Done: true}
 	switch {
-	case m.GetToken() <= s.token: // the asking server is the deposed one
+	case m.GetToken() <= s.token, m.GetToken() < s.askedWith[m.GetPartition()]:
+		// The asking server was deposed. If it started actors, they would handle newer messages before the older ones.
+		answer = &protocol.Inherited{AllBusy: true}
 	case s.inheritance != nil:
 		answer = &protocol.Inherited{AllBusy: true}
 	default:
+		s.askedWith[m.GetPartition()] = m.GetToken()
 		s.leavePartition(ctx) // this node may not have heard of the resize yet
 		if s.departure != nil {
 			answer = s.nextPage(s.departure, m)
@@ -54,8 +58,6 @@ func (s *server) nextPage(d *departure, m *protocol.Inherit) *protocol.Inherited
 	case to == nil:
 		to = &successor{token: m.GetToken()}
 		d.successors[m.GetPartition()] = to
-	case to.token > m.GetToken():
-		return &protocol.Inherited{Done: true}
 	case to.token < m.GetToken():
 		s.dropPage(to)
 		to.token, to.sent = m.GetToken(), 0
