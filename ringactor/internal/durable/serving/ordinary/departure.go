@@ -177,7 +177,7 @@ func (s *server) continueDeparture(ctx actor.Context) {
 
 func (s *server) patience() time.Duration {
 	switch {
-	case !s.host.retired.Load() || s.resized && len(s.keys) > 0:
+	case !s.host.retired.Load():
 		return successorPatience
 	case len(s.keys) > 0:
 		return retiredPatience

@@ -55,9 +55,11 @@ func (s *server) recordOwner(ctx actor.Context, token uint64) {
 	})
 }
 
-// mayAnnounce reports whether a transfer waits, for which the departure can still be announced.
+// mayAnnounce reports whether a transfer waits, for which the departure can still be announced. In a later
+// term it can't, because another leader may have handled newer messages meanwhile.
 func (s *server) mayAnnounce() bool {
-	return len(s.yields) > 0 && s.host.handsOver() && s.departure.announcement == unannounced
+	d := s.departure
+	return len(s.yields) > 0 && s.host.handsOver() && d.announcement == unannounced && d.term == s.term
 }
 
 // announce tells the metadata that the partition's next leader must ask this server before it starts actors.
