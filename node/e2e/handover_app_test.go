@@ -9,6 +9,7 @@ import (
 	"log"
 	"os"
 	"os/signal"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -25,7 +26,8 @@ import (
 )
 
 // metersEnvironment makes the test program a node with slow actors, and with a sender of numbered messages. Its argument
-// is its configuration. Its value names a file, whose content tells all senders what to do: "send", "flood" or "rest".
+// is its configuration. Its value names a file, whose content tells all senders what to do: "send", "flood",
+// "block" or "rest". A number follows, which tells one order from the next.
 const metersEnvironment = "E2E_METERS"
 
 const (
@@ -128,20 +130,21 @@ func runMeters(orders string) {
 func sendNumbers(ctx context.Context, n *node.Node, orders string, key int, total *atomic.Int64) {
 	sent, last := 0, ""
 	for ctx.Err() == nil {
-		order, _ := os.ReadFile(orders)
+		text, _ := os.ReadFile(orders)
+		order, _, _ := strings.Cut(string(text), " ")
 		count := 0
 		switch {
-		case string(order) == "send":
+		case order == "send":
 			count = meterWindow
-		case string(order) == last || len(order) == 0:
+		case string(text) == last || order == "":
 			<-time.After(200 * time.Millisecond)
 			continue
-		case string(order) == "flood":
+		case order == "flood":
 			count = floodPerKey
-		case string(order) == "block" && key == 0:
+		case order == "block" && key == 0:
 			n.System().Root.Send(meterKind.PID("0"), wrapperspb.Bool(true))
 		}
-		last = string(order)
+		last = string(text)
 		for range count {
 			sent++
 			n.System().Root.Send(meterKind.PID(fmt.Sprint(key)), wrapperspb.String(numbers{os.Getpid(), key, sent, sent}.String()))
@@ -154,11 +157,11 @@ func sendNumbers(ctx context.Context, n *node.Node, orders string, key int, tota
 		cancel()
 		if err != nil && ctx.Err() == nil {
 			fmt.Println("request failed:", err)
-			if last == "rest" {
+			if order == "rest" {
 				last = "" // it asks again
 			}
 			<-time.After(200 * time.Millisecond)
-		} else if last == "rest" {
+		} else if order == "rest" && err == nil {
 			fmt.Println("rests", os.Getpid(), key)
 		}
 	}

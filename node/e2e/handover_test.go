@@ -42,7 +42,9 @@ func (c meterCluster) start(m *member) {
 	m.runProgram(os.Args[0], []string{metersEnvironment + "=" + c.orders}, m.config)
 }
 
-func (c meterCluster) order(what string) { writeFile(c.t, c.orders, []byte(what)) }
+func (c meterCluster) order(what string) {
+	writeFile(c.t, c.orders, fmt.Appendf(nil, "%s %d", what, time.Now().UnixNano()))
+}
 
 func (c meterCluster) lines(prefix string) (all []string) {
 	for _, m := range c.members {
