@@ -30,7 +30,7 @@ var exempt = []string{
 	"internal/backups/bucket/directory.go", "internal/backups/bucket/outage.go", // behind bucket.Bucket
 	"raftactor/logstore/storetest/**", "ringactor/topiclog/storage/storagetest/**", // tests stores that do real I/O
 	"ringactor/internal/durable/replication/fixture/**", // keeps the states of tests in real files
-	"testkit/run.go", "testkit/real_timers.go", "testkit/world/real_timers.go", "testkit/parallel.go", "testkit/report.go", "testkit/node.go", "testkit/soak/**", "testkit/mutants/**", // start worlds, and measure them by the wall clock
+	"testkit/run.go", "testkit/coverage.go", "testkit/real_timers.go", "testkit/world/real_timers.go", "testkit/parallel.go", "testkit/report.go", "testkit/node.go", "testkit/soak/**", "testkit/mutants/**", // start worlds, and measure them by the wall clock
 	"ringactor/internal/durable/fronts/gateway/**", "ringactor/internal/durable/fronts/kindadmin/**", "internal/web/incoming/**", "internal/pacing/fanout/wait.go", // run on the goroutines of an HTTP server
 	"ringactor/workflow/internal/journal/build.go",                                // simulations don't use the build
 	"ringactor/typed_schema.go",                                                   // a helper for tests, which keeps a file
