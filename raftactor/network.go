@@ -76,7 +76,7 @@ func (n *network) noteSent(m *raftpb.Message) {
 }
 
 func (n *network) sendStep(ctx actor.Context, to uint64, class actors.Class, step *wire.Step) {
-	if len(step.Messages) == 0 && !step.Unquiesce && step.Quiesce == nil && step.Survey == nil {
+	if len(step.Messages) == 0 && !step.Unquiesce && step.Quiesce == nil && step.Survey == nil && step.Committed == nil {
 		return
 	}
 	pid := n.replica(to)

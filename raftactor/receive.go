@@ -97,6 +97,8 @@ func (g *group) receiveStep(ctx actor.Context, peer *actors.PeerInfo, s *wire.St
 		g.quiescence.follow(ctx, from, s, g.isIdle())
 	case s.GetSurvey() != nil:
 		g.slowDisk.receiveSurvey(ctx, from, s.GetSurvey())
+	case s.GetCommitted() != nil:
+		g.learnCommit(s.GetCommitted())
 	}
 	g.scheduleFlush(ctx)
 }
@@ -140,6 +142,7 @@ func (g *group) stepFromPeer(ctx actor.Context, m *raftpb.Message) {
 		g.transferTerm = m.GetTerm() + 1
 		g.step(m)
 	case raftpb.MsgPreVote:
+		g.tellCommit(ctx, m)
 		if g.failover.notePreVote(ctx, m) {
 			g.step(m)
 		}

@@ -76,7 +76,7 @@ func (x Survey_Hop) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Survey_Hop.Descriptor instead.
 func (Survey_Hop) EnumDescriptor() ([]byte, []int) {
-	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{2, 0}
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{3, 0}
 }
 
 // Step carries Raft messages from one replica of a group to another. The name of the receiving actor says which group it is.
@@ -97,6 +97,8 @@ type Step struct {
 	State *StateDigest `protobuf:"bytes,8,opt,name=state,proto3" json:"state,omitempty"`
 	// The sender's data is damaged: it asks its leader for a new snapshot.
 	Rebuild bool `protobuf:"varint,9,opt,name=rebuild,proto3" json:"rebuild,omitempty"`
+	// The sender is no voter, but the receiver has asked for its vote. Earlier versions ignore it.
+	Committed *Committed `protobuf:"bytes,10,opt,name=committed,proto3" json:"committed,omitempty"`
 	// 1 if the sender's node is at its budget for state, 2 if it is an
 	// eighth above it. Earlier versions ignore it.
 	BudgetLevel uint32 `protobuf:"varint,20,opt,name=budget_level,json=budgetLevel,proto3" json:"budget_level,omitempty"`
@@ -196,6 +198,13 @@ func (x *Step) GetRebuild() bool {
 	return false
 }
 
+func (x *Step) GetCommitted() *Committed {
+	if x != nil {
+		return x.Committed
+	}
+	return nil
+}
+
 func (x *Step) GetBudgetLevel() uint32 {
 	if x != nil {
 		return x.BudgetLevel
@@ -224,6 +233,59 @@ func (x *Step) GetOnlyDiskFull() bool {
 	return false
 }
 
+// Committed names an entry that the sender knows to be committed.
+type Committed struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
+	Term          uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Committed) Reset() {
+	*x = Committed{}
+	mi := &file_raftactor_wire_raft_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Committed) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Committed) ProtoMessage() {}
+
+func (x *Committed) ProtoReflect() protoreflect.Message {
+	mi := &file_raftactor_wire_raft_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Committed.ProtoReflect.Descriptor instead.
+func (*Committed) Descriptor() ([]byte, []int) {
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Committed) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *Committed) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
 // Quiesce contains the term and the last index of the leader. All members have all entries up to it, and know that they are committed.
 type Quiesce struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -235,7 +297,7 @@ type Quiesce struct {
 
 func (x *Quiesce) Reset() {
 	*x = Quiesce{}
-	mi := &file_raftactor_wire_raft_proto_msgTypes[1]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -247,7 +309,7 @@ func (x *Quiesce) String() string {
 func (*Quiesce) ProtoMessage() {}
 
 func (x *Quiesce) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_wire_raft_proto_msgTypes[1]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -260,7 +322,7 @@ func (x *Quiesce) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quiesce.ProtoReflect.Descriptor instead.
 func (*Quiesce) Descriptor() ([]byte, []int) {
-	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{1}
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Quiesce) GetTerm() uint64 {
@@ -291,7 +353,7 @@ type Survey struct {
 
 func (x *Survey) Reset() {
 	*x = Survey{}
-	mi := &file_raftactor_wire_raft_proto_msgTypes[2]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -303,7 +365,7 @@ func (x *Survey) String() string {
 func (*Survey) ProtoMessage() {}
 
 func (x *Survey) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_wire_raft_proto_msgTypes[2]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -316,7 +378,7 @@ func (x *Survey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Survey.ProtoReflect.Descriptor instead.
 func (*Survey) Descriptor() ([]byte, []int) {
-	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{2}
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Survey) GetTerm() uint64 {
@@ -352,7 +414,7 @@ type StateDigest struct {
 
 func (x *StateDigest) Reset() {
 	*x = StateDigest{}
-	mi := &file_raftactor_wire_raft_proto_msgTypes[3]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -364,7 +426,7 @@ func (x *StateDigest) String() string {
 func (*StateDigest) ProtoMessage() {}
 
 func (x *StateDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_wire_raft_proto_msgTypes[3]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -377,7 +439,7 @@ func (x *StateDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateDigest.ProtoReflect.Descriptor instead.
 func (*StateDigest) Descriptor() ([]byte, []int) {
-	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{3}
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *StateDigest) GetIndex() uint64 {
@@ -407,7 +469,7 @@ type NodeHeartbeat struct {
 
 func (x *NodeHeartbeat) Reset() {
 	*x = NodeHeartbeat{}
-	mi := &file_raftactor_wire_raft_proto_msgTypes[4]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -419,7 +481,7 @@ func (x *NodeHeartbeat) String() string {
 func (*NodeHeartbeat) ProtoMessage() {}
 
 func (x *NodeHeartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_wire_raft_proto_msgTypes[4]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -432,7 +494,7 @@ func (x *NodeHeartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeHeartbeat.ProtoReflect.Descriptor instead.
 func (*NodeHeartbeat) Descriptor() ([]byte, []int) {
-	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{4}
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *NodeHeartbeat) GetInstance() uint64 {
@@ -459,7 +521,7 @@ type GroupStep struct {
 
 func (x *GroupStep) Reset() {
 	*x = GroupStep{}
-	mi := &file_raftactor_wire_raft_proto_msgTypes[5]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -471,7 +533,7 @@ func (x *GroupStep) String() string {
 func (*GroupStep) ProtoMessage() {}
 
 func (x *GroupStep) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_wire_raft_proto_msgTypes[5]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -484,7 +546,7 @@ func (x *GroupStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStep.ProtoReflect.Descriptor instead.
 func (*GroupStep) Descriptor() ([]byte, []int) {
-	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{5}
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *GroupStep) GetGroup() string {
@@ -521,7 +583,7 @@ type LogEntry struct {
 
 func (x *LogEntry) Reset() {
 	*x = LogEntry{}
-	mi := &file_raftactor_wire_raft_proto_msgTypes[6]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -533,7 +595,7 @@ func (x *LogEntry) String() string {
 func (*LogEntry) ProtoMessage() {}
 
 func (x *LogEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_wire_raft_proto_msgTypes[6]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -546,7 +608,7 @@ func (x *LogEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogEntry.ProtoReflect.Descriptor instead.
 func (*LogEntry) Descriptor() ([]byte, []int) {
-	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{6}
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *LogEntry) GetFormat() uint32 {
@@ -631,7 +693,7 @@ type ChangeContext struct {
 
 func (x *ChangeContext) Reset() {
 	*x = ChangeContext{}
-	mi := &file_raftactor_wire_raft_proto_msgTypes[7]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -643,7 +705,7 @@ func (x *ChangeContext) String() string {
 func (*ChangeContext) ProtoMessage() {}
 
 func (x *ChangeContext) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_wire_raft_proto_msgTypes[7]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -656,7 +718,7 @@ func (x *ChangeContext) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeContext.ProtoReflect.Descriptor instead.
 func (*ChangeContext) Descriptor() ([]byte, []int) {
-	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{7}
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ChangeContext) GetFormat() uint32 {
@@ -697,7 +759,7 @@ type AddressBook struct {
 
 func (x *AddressBook) Reset() {
 	*x = AddressBook{}
-	mi := &file_raftactor_wire_raft_proto_msgTypes[8]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -709,7 +771,7 @@ func (x *AddressBook) String() string {
 func (*AddressBook) ProtoMessage() {}
 
 func (x *AddressBook) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_wire_raft_proto_msgTypes[8]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -722,7 +784,7 @@ func (x *AddressBook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressBook.ProtoReflect.Descriptor instead.
 func (*AddressBook) Descriptor() ([]byte, []int) {
-	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{8}
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *AddressBook) GetPeers() []*consensus.Peer {
@@ -745,7 +807,7 @@ type SnapshotHandle struct {
 
 func (x *SnapshotHandle) Reset() {
 	*x = SnapshotHandle{}
-	mi := &file_raftactor_wire_raft_proto_msgTypes[9]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -757,7 +819,7 @@ func (x *SnapshotHandle) String() string {
 func (*SnapshotHandle) ProtoMessage() {}
 
 func (x *SnapshotHandle) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_wire_raft_proto_msgTypes[9]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -770,7 +832,7 @@ func (x *SnapshotHandle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHandle.ProtoReflect.Descriptor instead.
 func (*SnapshotHandle) Descriptor() ([]byte, []int) {
-	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{9}
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SnapshotHandle) GetFormat() uint32 {
@@ -813,7 +875,7 @@ type SessionTable struct {
 
 func (x *SessionTable) Reset() {
 	*x = SessionTable{}
-	mi := &file_raftactor_wire_raft_proto_msgTypes[10]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -825,7 +887,7 @@ func (x *SessionTable) String() string {
 func (*SessionTable) ProtoMessage() {}
 
 func (x *SessionTable) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_wire_raft_proto_msgTypes[10]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -838,7 +900,7 @@ func (x *SessionTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionTable.ProtoReflect.Descriptor instead.
 func (*SessionTable) Descriptor() ([]byte, []int) {
-	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{10}
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SessionTable) GetSessions() []*SessionState {
@@ -869,7 +931,7 @@ type UsedField struct {
 
 func (x *UsedField) Reset() {
 	*x = UsedField{}
-	mi := &file_raftactor_wire_raft_proto_msgTypes[11]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -881,7 +943,7 @@ func (x *UsedField) String() string {
 func (*UsedField) ProtoMessage() {}
 
 func (x *UsedField) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_wire_raft_proto_msgTypes[11]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -894,7 +956,7 @@ func (x *UsedField) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsedField.ProtoReflect.Descriptor instead.
 func (*UsedField) Descriptor() ([]byte, []int) {
-	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{11}
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *UsedField) GetMessage() string {
@@ -932,7 +994,7 @@ type SessionState struct {
 
 func (x *SessionState) Reset() {
 	*x = SessionState{}
-	mi := &file_raftactor_wire_raft_proto_msgTypes[12]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -944,7 +1006,7 @@ func (x *SessionState) String() string {
 func (*SessionState) ProtoMessage() {}
 
 func (x *SessionState) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_wire_raft_proto_msgTypes[12]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -957,7 +1019,7 @@ func (x *SessionState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionState.ProtoReflect.Descriptor instead.
 func (*SessionState) Descriptor() ([]byte, []int) {
-	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{12}
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SessionState) GetId() uint64 {
@@ -1001,7 +1063,7 @@ type StoredResult struct {
 
 func (x *StoredResult) Reset() {
 	*x = StoredResult{}
-	mi := &file_raftactor_wire_raft_proto_msgTypes[13]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1013,7 +1075,7 @@ func (x *StoredResult) String() string {
 func (*StoredResult) ProtoMessage() {}
 
 func (x *StoredResult) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_wire_raft_proto_msgTypes[13]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1026,7 +1088,7 @@ func (x *StoredResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredResult.ProtoReflect.Descriptor instead.
 func (*StoredResult) Descriptor() ([]byte, []int) {
-	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{13}
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *StoredResult) GetSequence() uint64 {
@@ -1065,7 +1127,7 @@ type LogEntry_OpenSession struct {
 
 func (x *LogEntry_OpenSession) Reset() {
 	*x = LogEntry_OpenSession{}
-	mi := &file_raftactor_wire_raft_proto_msgTypes[14]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1077,7 +1139,7 @@ func (x *LogEntry_OpenSession) String() string {
 func (*LogEntry_OpenSession) ProtoMessage() {}
 
 func (x *LogEntry_OpenSession) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_wire_raft_proto_msgTypes[14]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1090,7 +1152,7 @@ func (x *LogEntry_OpenSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogEntry_OpenSession.ProtoReflect.Descriptor instead.
 func (*LogEntry_OpenSession) Descriptor() ([]byte, []int) {
-	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{6, 0}
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{7, 0}
 }
 
 var File_raftactor_wire_raft_proto protoreflect.FileDescriptor
@@ -1098,7 +1160,7 @@ var File_raftactor_wire_raft_proto protoreflect.FileDescriptor
 const file_raftactor_wire_raft_proto_rawDesc = "" +
 	"\n" +
 	"\x19raftactor/wire/raft.proto\x12\x0erivven.raft.v1\x1a actors/consensus/consensus.proto\x1a\x19google/protobuf/any.proto\x1a\n" +
-	"raft.proto\"\xbb\x03\n" +
+	"raft.proto\"\xf4\x03\n" +
 	"\x04Step\x12\x1a\n" +
 	"\binstance\x18\x01 \x01(\x04R\binstance\x12\x1f\n" +
 	"\vto_instance\x18\x02 \x01(\x04R\n" +
@@ -1108,11 +1170,16 @@ const file_raftactor_wire_raft_proto_rawDesc = "" +
 	"\tunquiesce\x18\x05 \x01(\bR\tunquiesce\x12.\n" +
 	"\x06survey\x18\x06 \x01(\v2\x16.rivven.raft.v1.SurveyR\x06survey\x121\n" +
 	"\x05state\x18\b \x01(\v2\x1b.rivven.raft.v1.StateDigestR\x05state\x12\x18\n" +
-	"\arebuild\x18\t \x01(\bR\arebuild\x12!\n" +
+	"\arebuild\x18\t \x01(\bR\arebuild\x127\n" +
+	"\tcommitted\x18\n" +
+	" \x01(\v2\x19.rivven.raft.v1.CommittedR\tcommitted\x12!\n" +
 	"\fbudget_level\x18\x14 \x01(\rR\vbudgetLevel\x12\x14\n" +
 	"\x05short\x18\x15 \x01(\bR\x05short\x12\x16\n" +
 	"\x06spared\x18\x16 \x01(\bR\x06spared\x12$\n" +
-	"\x0eonly_disk_full\x18\x17 \x01(\bR\fonlyDiskFullJ\x04\b\a\x10\b\"3\n" +
+	"\x0eonly_disk_full\x18\x17 \x01(\bR\fonlyDiskFullJ\x04\b\a\x10\b\"5\n" +
+	"\tCommitted\x12\x14\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
+	"\x04term\x18\x02 \x01(\x04R\x04term\"3\n" +
 	"\aQuiesce\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\"\xd3\x01\n" +
@@ -1188,53 +1255,55 @@ func file_raftactor_wire_raft_proto_rawDescGZIP() []byte {
 }
 
 var file_raftactor_wire_raft_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_raftactor_wire_raft_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_raftactor_wire_raft_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_raftactor_wire_raft_proto_goTypes = []any{
 	(Survey_Hop)(0),              // 0: rivven.raft.v1.Survey.Hop
 	(*Step)(nil),                 // 1: rivven.raft.v1.Step
-	(*Quiesce)(nil),              // 2: rivven.raft.v1.Quiesce
-	(*Survey)(nil),               // 3: rivven.raft.v1.Survey
-	(*StateDigest)(nil),          // 4: rivven.raft.v1.StateDigest
-	(*NodeHeartbeat)(nil),        // 5: rivven.raft.v1.NodeHeartbeat
-	(*GroupStep)(nil),            // 6: rivven.raft.v1.GroupStep
-	(*LogEntry)(nil),             // 7: rivven.raft.v1.LogEntry
-	(*ChangeContext)(nil),        // 8: rivven.raft.v1.ChangeContext
-	(*AddressBook)(nil),          // 9: rivven.raft.v1.AddressBook
-	(*SnapshotHandle)(nil),       // 10: rivven.raft.v1.SnapshotHandle
-	(*SessionTable)(nil),         // 11: rivven.raft.v1.SessionTable
-	(*UsedField)(nil),            // 12: rivven.raft.v1.UsedField
-	(*SessionState)(nil),         // 13: rivven.raft.v1.SessionState
-	(*StoredResult)(nil),         // 14: rivven.raft.v1.StoredResult
-	(*LogEntry_OpenSession)(nil), // 15: rivven.raft.v1.LogEntry.OpenSession
-	(*raftpb.Message)(nil),       // 16: raftpb.Message
-	(*consensus.ProposalID)(nil), // 17: rivven.consensus.v1.ProposalID
-	(*anypb.Any)(nil),            // 18: google.protobuf.Any
-	(*consensus.Peer)(nil),       // 19: rivven.consensus.v1.Peer
-	(*consensus.Failed)(nil),     // 20: rivven.consensus.v1.Failed
+	(*Committed)(nil),            // 2: rivven.raft.v1.Committed
+	(*Quiesce)(nil),              // 3: rivven.raft.v1.Quiesce
+	(*Survey)(nil),               // 4: rivven.raft.v1.Survey
+	(*StateDigest)(nil),          // 5: rivven.raft.v1.StateDigest
+	(*NodeHeartbeat)(nil),        // 6: rivven.raft.v1.NodeHeartbeat
+	(*GroupStep)(nil),            // 7: rivven.raft.v1.GroupStep
+	(*LogEntry)(nil),             // 8: rivven.raft.v1.LogEntry
+	(*ChangeContext)(nil),        // 9: rivven.raft.v1.ChangeContext
+	(*AddressBook)(nil),          // 10: rivven.raft.v1.AddressBook
+	(*SnapshotHandle)(nil),       // 11: rivven.raft.v1.SnapshotHandle
+	(*SessionTable)(nil),         // 12: rivven.raft.v1.SessionTable
+	(*UsedField)(nil),            // 13: rivven.raft.v1.UsedField
+	(*SessionState)(nil),         // 14: rivven.raft.v1.SessionState
+	(*StoredResult)(nil),         // 15: rivven.raft.v1.StoredResult
+	(*LogEntry_OpenSession)(nil), // 16: rivven.raft.v1.LogEntry.OpenSession
+	(*raftpb.Message)(nil),       // 17: raftpb.Message
+	(*consensus.ProposalID)(nil), // 18: rivven.consensus.v1.ProposalID
+	(*anypb.Any)(nil),            // 19: google.protobuf.Any
+	(*consensus.Peer)(nil),       // 20: rivven.consensus.v1.Peer
+	(*consensus.Failed)(nil),     // 21: rivven.consensus.v1.Failed
 }
 var file_raftactor_wire_raft_proto_depIdxs = []int32{
-	16, // 0: rivven.raft.v1.Step.messages:type_name -> raftpb.Message
-	2,  // 1: rivven.raft.v1.Step.quiesce:type_name -> rivven.raft.v1.Quiesce
-	3,  // 2: rivven.raft.v1.Step.survey:type_name -> rivven.raft.v1.Survey
-	4,  // 3: rivven.raft.v1.Step.state:type_name -> rivven.raft.v1.StateDigest
-	0,  // 4: rivven.raft.v1.Survey.hop:type_name -> rivven.raft.v1.Survey.Hop
-	6,  // 5: rivven.raft.v1.NodeHeartbeat.steps:type_name -> rivven.raft.v1.GroupStep
-	1,  // 6: rivven.raft.v1.GroupStep.step:type_name -> rivven.raft.v1.Step
-	17, // 7: rivven.raft.v1.LogEntry.id:type_name -> rivven.consensus.v1.ProposalID
-	18, // 8: rivven.raft.v1.LogEntry.command:type_name -> google.protobuf.Any
-	15, // 9: rivven.raft.v1.LogEntry.open_session:type_name -> rivven.raft.v1.LogEntry.OpenSession
-	19, // 10: rivven.raft.v1.ChangeContext.peers:type_name -> rivven.consensus.v1.Peer
-	19, // 11: rivven.raft.v1.AddressBook.peers:type_name -> rivven.consensus.v1.Peer
-	13, // 12: rivven.raft.v1.SessionTable.sessions:type_name -> rivven.raft.v1.SessionState
-	12, // 13: rivven.raft.v1.SessionTable.used_fields:type_name -> rivven.raft.v1.UsedField
-	14, // 14: rivven.raft.v1.SessionState.results:type_name -> rivven.raft.v1.StoredResult
-	18, // 15: rivven.raft.v1.StoredResult.result:type_name -> google.protobuf.Any
-	20, // 16: rivven.raft.v1.StoredResult.refusal:type_name -> rivven.consensus.v1.Failed
-	17, // [17:17] is the sub-list for method output_type
-	17, // [17:17] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	17, // 0: rivven.raft.v1.Step.messages:type_name -> raftpb.Message
+	3,  // 1: rivven.raft.v1.Step.quiesce:type_name -> rivven.raft.v1.Quiesce
+	4,  // 2: rivven.raft.v1.Step.survey:type_name -> rivven.raft.v1.Survey
+	5,  // 3: rivven.raft.v1.Step.state:type_name -> rivven.raft.v1.StateDigest
+	2,  // 4: rivven.raft.v1.Step.committed:type_name -> rivven.raft.v1.Committed
+	0,  // 5: rivven.raft.v1.Survey.hop:type_name -> rivven.raft.v1.Survey.Hop
+	7,  // 6: rivven.raft.v1.NodeHeartbeat.steps:type_name -> rivven.raft.v1.GroupStep
+	1,  // 7: rivven.raft.v1.GroupStep.step:type_name -> rivven.raft.v1.Step
+	18, // 8: rivven.raft.v1.LogEntry.id:type_name -> rivven.consensus.v1.ProposalID
+	19, // 9: rivven.raft.v1.LogEntry.command:type_name -> google.protobuf.Any
+	16, // 10: rivven.raft.v1.LogEntry.open_session:type_name -> rivven.raft.v1.LogEntry.OpenSession
+	20, // 11: rivven.raft.v1.ChangeContext.peers:type_name -> rivven.consensus.v1.Peer
+	20, // 12: rivven.raft.v1.AddressBook.peers:type_name -> rivven.consensus.v1.Peer
+	14, // 13: rivven.raft.v1.SessionTable.sessions:type_name -> rivven.raft.v1.SessionState
+	13, // 14: rivven.raft.v1.SessionTable.used_fields:type_name -> rivven.raft.v1.UsedField
+	15, // 15: rivven.raft.v1.SessionState.results:type_name -> rivven.raft.v1.StoredResult
+	19, // 16: rivven.raft.v1.StoredResult.result:type_name -> google.protobuf.Any
+	21, // 17: rivven.raft.v1.StoredResult.refusal:type_name -> rivven.consensus.v1.Failed
+	18, // [18:18] is the sub-list for method output_type
+	18, // [18:18] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_raftactor_wire_raft_proto_init() }
@@ -1242,7 +1311,7 @@ func file_raftactor_wire_raft_proto_init() {
 	if File_raftactor_wire_raft_proto != nil {
 		return
 	}
-	file_raftactor_wire_raft_proto_msgTypes[6].OneofWrappers = []any{
+	file_raftactor_wire_raft_proto_msgTypes[7].OneofWrappers = []any{
 		(*LogEntry_Command)(nil),
 		(*LogEntry_OpenSession_)(nil),
 	}
@@ -1252,7 +1321,7 @@ func file_raftactor_wire_raft_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_raftactor_wire_raft_proto_rawDesc), len(file_raftactor_wire_raft_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   15,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -21,6 +21,7 @@ func steps() []*Step {
 	return []*Step{
 		{}, later, {Quiesce: &Quiesce{Term: 4, Index: 5}, Instance: 3}, {Survey: &Survey{Term: 4, Hop: Survey_HOP_TO_LEADER, Voter: 5}, Instance: 3}, {Unquiesce: true, Messages: []*raftpb.Message{{To: u(2), Entries: []*raftpb.Entry{entry}}}},
 		{Instance: 1, ToInstance: 1<<64 - 1}, {Instance: 1, Short: true}, {Instance: 1, Spared: true}, {Instance: 1, OnlyDiskFull: true},
+		{Instance: 1, Committed: &Committed{Index: 72, Term: 3}},
 		{Messages: []*raftpb.Message{{}, {Type: raftpb.MsgHeartbeat.Enum(), From: u(1), To: u(2), Term: u(0), Commit: u(1 << 40), Context: []byte("12345678")}}},
 		{Instance: 7, Messages: []*raftpb.Message{{Type: raftpb.MsgApp.Enum(), From: u(1), To: u(2), Term: u(9), LogTerm: u(8), Index: u(299), Commit: u(1),
 			Entries: []*raftpb.Entry{entry, {}, {Data: []byte{}}, {Type: raftpb.EntryConfChangeV2.Enum()}, {Type: raftpb.EntryType(-1).Enum()}}}}},

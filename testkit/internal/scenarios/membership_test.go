@@ -5,6 +5,7 @@ package scenarios_test
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/config"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/stage"
 )
@@ -152,6 +154,43 @@ func TestScenarioRemovedLeaderAndReAdded(t *testing.T) {
 		change(w, next, 10*time.Second, promotion(removed))
 		lead(w, removed)
 		w.PutEventually(1, removed, "k", "2", 5*time.Second)
+	})
+}
+
+// The last voter loses power when only the other replica has stored that its own demotion or removal is committed, and a later entry.
+func TestScenarioFormerVoterHasTheLongestLog(t *testing.T) {
+	for _, kind := range []consensus.ChangeKind{consensus.ChangeDemote, consensus.ChangeRemove} {
+		t.Run(kind.String(), func(t *testing.T) { outliveFormerVoter(t, kind) })
+	}
+}
+
+func outliveFormerVoter(t *testing.T, kind consensus.ChangeKind) {
+	play(t, testkit.Scenario{Configure: byHand}, func(w *testkit.World) {
+		leader := formed(w)
+		others := w.NodesWithout(leader)
+		change(w, leader, 10*time.Second, &consensus.Change{Kind: consensus.ChangeDemote, Peer: others[1].Peer()})
+		w.RunFor(time.Second)
+
+		var release func()
+		request := &consensus.ChangeMembership{Changes: []*consensus.Change{{Kind: kind, Peer: others[0].Peer()}}}
+		onStep(w, func(to, _ *testkit.Node, m *raftpb.Message) {
+			isChange := func(e *raftpb.Entry) bool { return e.GetType() != raftpb.EntryNormal }
+			if release == nil && to == others[0] && slices.ContainsFunc(m.GetEntries(), isChange) {
+				release = w.Net().Hold(to.ID(), leader.ID())
+			}
+		})
+		leader.Request(metaActor, request, time.Second, func(any, error) {})
+		w.Require("the change is sent", w.RunUntil(func() bool { return release != nil }, time.Second), "it isn't")
+		w.RunFor(20 * time.Millisecond)
+		leader.Disk().Stall(true)
+		leader.Request(metaActor, consensus.NewPropose(&metadata.UseTransactions{}), time.Second, func(any, error) {})
+		release()
+		w.RunFor(200 * time.Millisecond)
+		w.Require("the other replica knows of the change", len(others[0].Status().GetVoters()) == 1, "it has %v", others[0].Status())
+		leader.Crash(testkit.LoseUnsynced)
+		leader.Disk().Stall(false)
+		leader.Restart()
+		w.PutEventually(1, leader, "k", "1", 20*time.Second)
 	})
 }
 
