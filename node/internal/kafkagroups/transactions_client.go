@@ -238,9 +238,9 @@ func (s offsetSet) over(page []*groupspb.TopicOffsets, from, next string) (merge
 	}
 	all := offsetSet{}
 	all.add(page)
-	for name, o := range s {
+	for _, name := range slices.Sorted(maps.Keys(s)) {
 		if name >= from && (next == "" || name < next) {
-			all.put(name, o)
+			all.put(name, s[name])
 		}
 	}
 	var last *groupspb.TopicOffsets
