@@ -107,6 +107,7 @@ func TestMovesLoseNoMessage(t *testing.T) {
 	began := time.Now()
 	for round := range 3 {
 		for _, m := range c.members {
+			t.Logf("node %d stops at %d", m.id, time.Now().Unix())
 			m.stop()
 			m.peers = peers
 			c.start(m)
@@ -124,13 +125,15 @@ func TestMovesLoseNoMessage(t *testing.T) {
 		return item{}.is(int64(max(*meterSends-1000*len(c.lines("a thousand more")), 0)), nil)
 	})
 	c.rest(c.members...)
-	inherited := c.total("rivven_ordinary_inherited_total")
 	for _, m := range c.members {
 		m.stop()
 	}
 
-	next := map[[2]int]int{}
+	next, split := map[[2]int]int{}, 0
 	for _, run := range c.reported("handled") {
+		if run.first%meterWindow != 1 { // two actors have shared a window, so its rest was in a mailbox that moved
+			split++
+		}
 		if last := next[[2]int{run.sender, run.key}]; run.first != last+1 {
 			t.Errorf("%+v was handled after %d", run, last)
 		}
@@ -144,11 +147,12 @@ func TestMovesLoseNoMessage(t *testing.T) {
 	}
 	if failures := append(c.deadLetters(), c.lines("request failed")...); len(failures) > 0 {
 		t.Errorf("%d dead letters and failed requests, such as %s", len(failures), failures[0])
+		t.Log(c.lines(`"logger":"ordinary"`))
 	}
-	if total < *meterSends || inherited == 0 {
-		t.Errorf("%d messages were sent, and the last processes have inherited %v", total, inherited)
+	if total < *meterSends || split == 0 {
+		t.Errorf("%d messages were sent, and %d windows were split", total, split)
 	}
-	t.Logf("%d messages in %v; the last processes have inherited %v", total, time.Since(began), inherited)
+	t.Logf("%d messages in %v, with %d windows split by moves", total, time.Since(began), split)
 	c.noPanics()
 }
 
@@ -158,7 +162,10 @@ func TestFloodAndKillLeaveNoMessageUnreported(t *testing.T) {
 	c.until("the flood has begun", patience, func(context.Context) error {
 		return item{}.is(int64(max(100-len(c.lines("a thousand more")), 0)), nil)
 	})
-	victim, others := c.members[4], c.members[:4]
+	members := slices.SortedFunc(slices.Values(c.members), func(a, b *member) int {
+		return len(a.log.lines("owns ")) - len(b.log.lines("owns "))
+	})
+	victim, others := members[4], members[:4]
 	victim.signal(syscall.SIGKILL)
 	victim.wait(patience)
 	c.rest(others...)

@@ -380,6 +380,29 @@ func TestScenarioResizeKeepsMessages(t *testing.T) {
 	}
 }
 
+// The node that stops has replicas of the new groups, which may elect it.
+func TestScenarioResizeWhileANodeStops(t *testing.T) {
+	kind := func(p *actor.Props) ringactor.Kind {
+		return ringactor.PerPartition("meter", 3, p, ringactor.Resizable())
+	}
+	playMeters(t, 3, kind, func(w *testkit.World, m *meters) {
+		for i := range 48 {
+			m.tell(w.Node(2), fmt.Sprint("device-", i), 30)
+		}
+		w.RunFor(100 * time.Millisecond)
+		left := false
+		w.On(testkit.Match{Message: (*consensus.HostGroups)(nil)}, func(testkit.Event) {
+			if !left && w.View().Table().Kind("meter").GetResizedAt() != 0 {
+				left = true
+				w.Node(1).Leave(time.Minute)
+			}
+		})
+		err := ringactor.Resize(t.Context(), w.Node(2), m.kind, 24)
+		m.requireAll(time.Minute)
+		w.Require("the kind is resized, and the node stops", err == nil && left, "%v", err)
+	})
+}
+
 func TestScenarioResizeNeedsTheOption(t *testing.T) {
 	eachMeterKind(t, 3, nil, func(w *testkit.World, m *meters) {
 		err := ringactor.Resize(t.Context(), w.Node(1), m.kind, 2)

@@ -172,6 +172,9 @@ func (s *server) continueDeparture(ctx actor.Context) {
 			return
 		}
 	}
+	if len(s.keys) > 0 {
+		s.warn("no successor has taken the waiting messages, so they are dead letters", zap.Int("keys", len(s.keys)))
+	}
 	s.endDeparture("its partition has no successor")
 }
 

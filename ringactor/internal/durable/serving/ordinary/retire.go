@@ -32,7 +32,7 @@ func (h *Host) HandoverTimeout() time.Duration { return 2*h.stopTime() + 2*succe
 
 // retirement is the progress of a [Retire].
 type retirement struct {
-	sender       *actor.PID
+	sender       *actor.PID // nil after a retireAgain
 	transferring bool
 	triedAt      time.Duration // when the last transfer has ended; 0 before that
 }
@@ -49,6 +49,17 @@ func (s *server) retire(ctx actor.Context) {
 	s.retirement = &retirement{sender: ctx.Sender()}
 }
 
+// retireAgain is the timer after which a node that stops gives away a leadership that it has got since its [Retire], for
+// example of a group that a resize has just created. It starts no actors, and a predecessor may be waiting for one that
+// does. The pause keeps the leadership from racing around when all nodes stop.
+type retireAgain struct{}
+
+func (s *server) onRetireAgain() {
+	if s.retirement == nil && s.leads() {
+		s.retirement = &retirement{}
+	}
+}
+
 // continueRetirement asks for a transfer of the leadership, which comes back as a [handover.Yield].
 func (s *server) continueRetirement(ctx actor.Context) {
 	r := s.retirement
@@ -58,8 +69,7 @@ func (s *server) continueRetirement(ctx actor.Context) {
 	s.stepDown(ctx, StopMoving)
 	if !s.leads() || r.triedAt != 0 && !s.isDeparting() {
 		if !s.isDeparting() {
-			ctx.Send(r.sender, &Retire{})
-			s.retirement = nil
+			s.endRetirement(ctx)
 		}
 		return
 	}
@@ -77,6 +87,16 @@ func (s *server) continueRetirement(ctx actor.Context) {
 		r.triedAt = s.env.Boot()
 		s.advance(ctx)
 	})
+}
+
+func (s *server) endRetirement(ctx actor.Context) {
+	if sender := s.retirement.sender; sender != nil {
+		ctx.Send(sender, &Retire{})
+	}
+	s.retirement = nil
+	if s.leads() { // the transfer has failed
+		s.env.After(transferPause, ctx.Self(), &retireAgain{})
+	}
 }
 
 func (s *server) onRelease(ctx actor.Context, m *Release) {

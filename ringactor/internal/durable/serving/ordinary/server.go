@@ -129,6 +129,8 @@ func (s *server) Receive(ctx actor.Context) {
 		}
 	case *Retire:
 		s.retire(ctx)
+	case *retireAgain:
+		s.onRetireAgain()
 	case *Release:
 		s.onRelease(ctx, m)
 	case *handover.Yield:
@@ -292,6 +294,8 @@ func (s *server) onLeaderChanged(ctx actor.Context, term uint64, leader *consens
 	s.stepDown(ctx, StopReplaced)
 	s.term, s.leader = term, leader
 	switch {
+	case s.leads() && s.host.retired.Load() && !s.host.settings.OfRuntime:
+		s.env.After(transferPause/5, ctx.Self(), &retireAgain{})
 	case s.leads():
 		s.getToken(ctx, 0)
 	case leader != nil:
