@@ -164,3 +164,6 @@ func (q *request) publishDeadLetter(system *actor.ActorSystem, why *partition.Fa
 		deadletters.PublishPacked(system, q.kind, q.key, q.content, why)
 	}
 }
+
+// IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
+func (*request) IgnoreDeadLetterLogging() {}
