@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"bufio"
 	"context"
 	"fmt"
 	"log"
@@ -169,15 +168,12 @@ func sendNumbers(ctx context.Context, n *node.Node, orders string, key int, tota
 }
 
 func writeDeadLetters(dead *sync.Map, path string) {
-	file, err := os.Create(path)
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer file.Close()
-	out := bufio.NewWriter(file)
-	defer out.Flush()
+	var lines []byte
 	dead.Range(func(n, why any) bool {
-		fmt.Fprintln(out, n, why)
+		lines = fmt.Appendln(lines, n, why)
 		return true
 	})
+	if err := os.WriteFile(path, lines, 0o600); err != nil {
+		log.Fatal(err)
+	}
 }

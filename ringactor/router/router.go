@@ -152,12 +152,7 @@ func (r *router) Receive(ctx actor.Context) {
 	case *resize:
 		m.kind.endResize(ctx, m)
 	case *actors.PeerDown:
-		if m.Peer != nil {
-			r.leaderLost(ctx, m.Peer.NodeID)
-			if m.Exited {
-				r.onExited(ctx, m.Peer.NodeID)
-			}
-		}
+		r.onPeerDown(ctx, m)
 	case *retry:
 		m.again()
 
@@ -172,6 +167,16 @@ func (r *router) Receive(ctx actor.Context) {
 		}
 	default:
 		r.onAnswer(ctx, r.cfg.NodeID, m)
+	}
+}
+
+func (r *router) onPeerDown(ctx actor.Context, m *actors.PeerDown) {
+	if m.Peer == nil {
+		return
+	}
+	r.leaderLost(ctx, m.Peer.NodeID)
+	if m.Exited {
+		r.onExited(ctx, m.Peer.NodeID)
 	}
 }
 
