@@ -171,7 +171,7 @@ func TestRates(t *testing.T) {
 	for _, count := range []uint32{12, 200} {
 		t.Run(fmt.Sprint(count), func(t *testing.T) {
 			contenders := []*contender{startNodes(t, count), grains}
-			time.Sleep(20 * time.Second) // until the members know each other, and the actors are spread
+			<-time.After(20 * time.Second) // until the members know each other, and the actors are spread
 			for _, local := range []bool{true, false} {
 				var figures [2][4][]float64
 				for range rateRounds {
