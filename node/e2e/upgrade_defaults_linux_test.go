@@ -192,14 +192,14 @@ func (u *oldDefaults) raiseMinimum(topic string) {
 	u.until("the low minimum is a finding", patience, func(context.Context) error {
 		out, err := u.try(first, "status")
 		if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != 83 || !strings.Contains(string(out), topic) {
-			return fmt.Errorf("status ends with %v:\n%s", err, out)
+			return fmt.Errorf("status ends with %w:\n%s", err, out)
 		}
 		return nil
 	})
 	u.command(first, "topics", "update", topic, "--min-in-sync", "0")
 	u.until("the minimum is a majority, and the cluster healthy", patience, func(ctx context.Context) error {
 		if described, err := u.api.Topic(ctx, topic); err != nil || described.MinInSync != 2 {
-			return fmt.Errorf("the topic is %+v, error %v", described, err)
+			return fmt.Errorf("the topic is %+v, error %w", described, err)
 		}
 		if out, err := u.try(first, "status"); err != nil {
 			return errors.New(string(out))
