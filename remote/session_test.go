@@ -177,6 +177,31 @@ func TestWatchesEndOnBothSides(t *testing.T) {
 	wantTerminated(t, session, a.at("room"), actor.TerminatedReason_Stopped)
 }
 
+// The peer repeats its watches when it accepts the new connection, and they overtake its HelloAck.
+func TestWatchesThatAreRepeatedEarlyEnd(t *testing.T) {
+	w, a, b := pair(t)
+	a.collect("room")
+	gone, session, other := a.collect("gone"), b.collect("session"), b.collect("other")
+	watchFrom(b, session, a.at("room"))
+	watchFrom(b, other, a.at("gone"))
+	w.runFor(time.Second)
+	w.cut[[2]string{a.transport.address, b.transport.address}] = true
+	for _, c := range a.transport.conns {
+		if c.dialed { // after a loss without a code, the peer would renew its own connection and repeat its watches again
+			c.Close(transport.CodeSuperseded, "the test ends it")
+		}
+	}
+	w.runFor(30 * time.Second)
+	a.Root.Stop(gone.pid)
+	for _, c := range b.transport.conns {
+		c.delay = -w.latency / 2
+	}
+	clear(w.cut)
+	w.runFor(time.Minute)
+	wantTerminated(t, session, a.at("room"), actor.TerminatedReason_AddressTerminated)
+	wantTerminated(t, other, a.at("gone"), actor.TerminatedReason_NotFound)
+}
+
 // A peer that was given up and is back repeats its watches as soon as its own connection is open. The answer must not be refused.
 func TestAnswerToARepeatedWatchIsNotRefused(t *testing.T) {
 	w, a, b := pair(t)
