@@ -44,8 +44,9 @@ import (
 // Each step has a time limit, after which the next one starts. [Node.Shutdown] sends Drain and waits. Actors must not block, so they
 // send it themselves.
 type Drain struct {
-	// Timeout is the time within which the node should have stopped. The default is 30 s, plus the longest
-	// [ringactor.StopTimeout] that a kind of the node has set.
+	// Timeout is the time within which the node should have stopped. The default is 30 s, plus twice the longest
+	// [ringactor.StopTimeout] that a kind of the node has set. A node that has just taken a partition over waits for the
+	// actors of its predecessor, and then for its own.
 	Timeout time.Duration
 }
 
@@ -109,7 +110,7 @@ func (d *drainer) begin(ctx actor.Context, timeout time.Duration) {
 	for _, k := range d.root.node.opts.kinds {
 		longestStop = max(longestStop, k.StopTimeout())
 	}
-	timeout = cmp.Or(timeout, defaultDrainTimeout+longestStop)
+	timeout = cmp.Or(timeout, defaultDrainTimeout+2*longestStop)
 	d.attemptsUntil = actors.EnvOf(ctx).Boot() + timeout - min(drainReserve, timeout/2)
 	d.handOverUntil = actors.EnvOf(ctx).Boot() + timeout - stopReserve
 	d.root.publish(func(f *nodeState) { f.draining = true })

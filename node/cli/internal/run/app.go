@@ -57,16 +57,16 @@ func (n *Node) limited(tcp net.Listener) net.Listener {
 	return incoming.LimitConnections(tcp, system.Metrics())
 }
 
-// empty reports whether the program runs nothing of its own, as rivven-node.
 // drainTimeout returns the default for a drain, which waits for the actors that may take long to stop.
 func (a App) drainTimeout() time.Duration {
 	var longestStop time.Duration
 	for _, k := range a.Kinds {
 		longestStop = max(longestStop, k.StopTimeout())
 	}
-	return defaultDrainTimeout + longestStop
+	return defaultDrainTimeout + 2*longestStop // see node.Drain
 }
 
+// empty reports whether the program runs nothing of its own, as rivven-node.
 func (a App) empty() bool { return len(a.Kinds) == 0 && a.Serve == nil && len(a.Options) == 0 }
 
 // addFlags adds the app's flags to a command that has all of its own.
