@@ -21,6 +21,8 @@ const (
 	queryInterval = 100 * time.Millisecond
 	// pollInterval is the time between two queries on a node without a replica, and after a failure.
 	pollInterval = time.Second
+	// refusalPause is for how long a subscription only polls after its replica has had too many subscribers.
+	refusalPause = time.Minute
 )
 
 // MachineResult is the message that an actor receives after [SubscribeMachine].
@@ -38,7 +40,8 @@ type MachineResult struct {
 // second. So it may miss a result that has lasted only briefly, but never goes back to an older one.
 //
 // A node with a replica of the key's partition repeats the query after commands, and costs nothing in between. Any other
-// node repeats it each second. While the machine can't be reached, the actor hears nothing.
+// node repeats it each second, and so do the subscriptions beyond a replica's limit of 1,024. While the machine can't be
+// reached, the actor hears nothing.
 //
 // The subscription is a child of the actor, and ends as that of [SubscribeOwners] does. Errors: [ErrInvalid] for another
 // sort of kind, [ErrUnavailable] if no node was started yet.
@@ -63,6 +66,8 @@ type machineSubscription struct {
 	stale   bool           // a command was applied after the last query began
 	askedAt time.Duration
 	alarm   actors.Alarm
+
+	refusedUntil time.Duration // the replica isn't asked for its events before this time
 }
 
 type queryDue struct{}
@@ -80,19 +85,27 @@ func (s *machineSubscription) Receive(ctx actor.Context) {
 	case *consensus.Subscribed, *consensus.Applied, *consensus.Restored, *consensus.LeaderChanged:
 		s.stale = true
 		s.alarm.Set(ctx, s.askedAt+queryInterval, &queryDue{})
+	case *consensus.Failed:
+		s.refusedUntil = actors.EnvOf(ctx).Boot() + refusalPause
+		s.poll(ctx)
 	case *actor.Terminated, *actor.DeadLetterResponse:
-		s.replica = nil
-		s.alarm.Set(ctx, s.askedAt+pollInterval, &queryDue{})
+		s.poll(ctx)
 	case *MachineResult:
 		s.onResult(ctx, m)
 	}
+}
+
+// poll goes on without the events of a replica.
+func (s *machineSubscription) poll(ctx actor.Context) {
+	s.replica = nil
+	s.alarm.Set(ctx, s.askedAt+pollInterval, &queryDue{})
 }
 
 func (s *machineSubscription) query(ctx actor.Context) {
 	if s.cancel != nil {
 		return
 	}
-	if s.replica == nil {
+	if s.replica == nil && actors.EnvOf(ctx).Boot() >= s.refusedUntil {
 		s.findReplica(ctx)
 	}
 	s.stale = false

@@ -35,7 +35,7 @@ func (s *transition) issueToken(c *IssueToken) (proto.Message, error) {
 		return nil, err
 	}
 	issued := &TokenIssued{Token: s.nextToken(), Predecessors: s.predecessors(k, p)}
-	if k.Type == KindPerPartition || len(issued.Predecessors) > 0 {
+	if k.Type == KindPerPartition || len(issued.Predecessors) > 0 || p.Resizable {
 		issued.Partitions = k.Partitions
 	}
 	return issued, nil

@@ -81,7 +81,8 @@ func (x *IssueToken) GetEpoch() *BeginEpoch {
 type TokenIssued struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Token uint64                 `protobuf:"varint,1,opt,name=token,proto3" json:"token,omitempty"`
-	// The number of the kind's partitions, if it has one actor for each or if there are predecessors.
+	// The number of the kind's partitions, if the leader has to record itself as the owner: the kind has one actor for
+	// each, there are predecessors, or the recorded owner is resizable.
 	Partitions uint32 `protobuf:"varint,2,opt,name=partitions,proto3" json:"partitions,omitempty"`
 	// Feature level 13. The servers that may still run actors or hold messages for keys of the partition.
 	Predecessors  []*Predecessor `protobuf:"bytes,3,rep,name=predecessors,proto3" json:"predecessors,omitempty"`

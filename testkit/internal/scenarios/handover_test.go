@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
@@ -300,6 +301,69 @@ func TestScenarioHandoverIsImpossibleAfterACut(t *testing.T) {
 	})
 }
 
+// Each new leader gets an old question of an earlier one while it waits for its token.
+func TestScenarioHandoverSurvivesALateQuestion(t *testing.T) {
+	playMeters(t, 3, meterKinds[0].make, func(w *testkit.World, m *meters) {
+		first := m.ownerOf("a")
+		var question proto.Message
+		armed, late := false, 0
+		w.On(testkit.Match{Kind: "turn"}, func(e testkit.Event) {
+			switch name := fmt.Sprintf("%T", e.Message); {
+			case name == "*protocol.Inherit" && question == nil:
+				question, _ = e.Message.(proto.Message)
+			case name == "*ordinary.tokenAttempt" && armed:
+				armed = false
+				late++
+				w.Node(e.Node).Request(e.Actor, question, time.Second, func(any, error) {})
+			}
+		})
+		m.tell(first, "a", 100)
+		w.RunFor(50 * time.Millisecond)
+		askPartition(w, "meter", 0, &consensus.TransferLeadership{})
+		m.requireAll(10 * time.Second)
+		for _, to := range append(w.NodesWithout(first, m.ownerOf("a")), first) { // only the last has heard it before
+			armed = true
+			for _, r := range w.View().Table().KindPartition("meter", 0).GetReplicas() {
+				if r.GetNodeId() == to.NodeID() {
+					askPartition(w, "meter", 0, &consensus.TransferLeadership{ToReplica: r.GetReplica()})
+				}
+			}
+			w.RunFor(time.Second)
+			w.Require("the new leader serves", m.ownerOf("a") == to, "node %d doesn't", to.ID())
+		}
+		w.Require("both have got the question", question != nil && late == 2, "%d got %v", late, question)
+	})
+}
+
+// The metadata's leader is killed just when the handover is to be noted.
+func TestScenarioHandoverOutlastsAnElection(t *testing.T) {
+	playMeters(t, 3, meterKinds[1].make, func(w *testkit.World, m *meters) {
+		owner := m.ownerOf("a")
+		others := w.NodesWithout(owner)
+		if leader := w.AwaitLeader(time.Minute); leader != others[0] {
+			_, _ = leader.Ask(metaActor, &consensus.TransferLeadership{ToReplica: others[0].Replica()}, 5*time.Second)
+			w.RunFor(time.Second)
+		}
+		m.tell(others[1], "a", 1000)
+		w.RunFor(50 * time.Millisecond)
+		killed := false
+		w.On(testkit.Match{Message: (*consensus.Propose)(nil), Node: owner.ID(), Actor: metaActor}, func(testkit.Event) {
+			if !killed {
+				killed = true
+				others[0].Crash(testkit.KeepPageCache)
+			}
+		})
+		for _, r := range w.View().Table().KindPartition("meter", 0).GetReplicas() {
+			if r.GetNodeId() == others[1].NodeID() {
+				askPartition(w, "meter", 0, &consensus.TransferLeadership{ToReplica: r.GetReplica()})
+			}
+		}
+		m.requireAll(time.Minute)
+		w.Require("the partition has moved", killed && m.owners["a"].system == others[1].System(), "killed: %v", killed)
+		others[0].Restart()
+	})
+}
+
 func TestScenarioFloodGivesDeadLetters(t *testing.T) {
 	playMeters(t, 3, meterKinds[0].make, func(w *testkit.World, m *meters) {
 		from := w.NodesWithout(m.ownerOf("a"))[0]
@@ -409,5 +473,28 @@ func TestScenarioResizeNeedsTheOption(t *testing.T) {
 		w.Require("a kind without the option isn't resized", errors.Is(err, ringactor.ErrInvalid), "%v", err)
 		err = ringactor.Resize(t.Context(), w.Node(1), ringactor.Kind{Name: "missing"}, 2)
 		w.Require("a missing kind isn't resized", errors.Is(err, ringactor.ErrNotFound), "%v", err)
+	})
+}
+
+// The nodes are killed, so no handover tells the metadata of the program without the option.
+func TestScenarioResizeIsRefusedAfterARollback(t *testing.T) {
+	plain := ringactor.Actors("meter", actor.PropsFromFunc(func(actor.Context) {}), ringactor.Partitions(2))
+	kind := plain.With(ringactor.Resizable())
+	s := testkit.Scenario{Nodes: 3, KindsOf: func(int) []ringactor.Kind { return []ringactor.Kind{kind} }}
+	play(t, s, func(w *testkit.World) {
+		defer func() { kind = plain.With(ringactor.Resizable()) }() // for the next seed
+		w.RunFor(50 * time.Second)
+		resizable := w.View().Table().KindPartition("meter", 0).GetResizable()
+		w.Require("the first program is resizable", resizable, "it isn't")
+		kind = plain
+		for _, n := range w.Nodes() {
+			n.Crash(testkit.KeepPageCache)
+		}
+		for _, n := range w.Nodes() {
+			n.Restart()
+		}
+		w.RunFor(10 * time.Second)
+		err := ringactor.Resize(t.Context(), w.Node(1), plain, 4)
+		w.Require("a kind without the option isn't resized", errors.Is(err, ringactor.ErrInvalid), "%v", err)
 	})
 }

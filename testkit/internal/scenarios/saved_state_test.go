@@ -196,6 +196,70 @@ func TestScenarioActorHearsOfAMachine(t *testing.T) {
 	})
 }
 
+func TestScenarioManyActorsHearOfAMachine(t *testing.T) {
+	kind := ringactor.Machine("register", func() consensus.Machine { return &register{} })
+	play(t, testkit.Scenario{Nodes: 3, Kinds: []ringactor.Kind{kind}}, func(w *testkit.World) {
+		w.Await("the kind is placed", 30*time.Second, placed(kind, w.Nodes()...))
+		const subscribers = 1100 // more than a replica takes
+		heard := 0
+		for i := range subscribers {
+			spawnOn(w, w.Node(1), fmt.Sprint("subscriber-", i), func(ctx actor.Context) {
+				switch m := ctx.Message().(type) {
+				case *actor.Started:
+					_, err := ringactor.SubscribeMachine(ctx, kind, "", &emptypb.Empty{})
+					w.Require("an actor subscribes", err == nil, "%v", err)
+				case *ringactor.MachineResult:
+					if proto.Equal(m.Result, wrapperspb.Int64(5)) {
+						heard++
+						ctx.Stop(ctx.Self())
+					}
+				}
+			})
+		}
+		w.RunFor(3 * time.Second)
+		_, err := ringactor.Apply[*wrapperspb.Int64Value](t.Context(), w.Node(1), kind, "", wrapperspb.Int64(5))
+		w.RunFor(2 * time.Second)
+		w.Require("each subscriber hears of a change", err == nil && heard == subscribers, "%d have: %v", heard, err)
+	})
+}
+
+// The actor stashes two messages and panics. It awaits something when it starts, and for each message.
+func TestScenarioStashWaitsForAwait(t *testing.T) {
+	var steps []string
+	hasPanicked := false
+	kind := ringactor.Actors("loader", actor.PropsFromFunc(func(ctx actor.Context) {
+		await := func(name string) {
+			steps = append(steps, name)
+			work := func(ctx context.Context, _ ringactor.Node) error { return testkit.Sleep(ctx, time.Second) }
+			ringactor.Await(ctx, work, func(error) { steps = append(steps, "done") })
+		}
+		switch m := ctx.Message().(type) {
+		case *actor.Started:
+			await("start")
+		case *wrapperspb.StringValue:
+			if hasPanicked {
+				await(m.GetValue())
+				return
+			}
+			ctx.Stash()
+			if m.GetValue() == "b" {
+				hasPanicked = true
+				panic("the test restarts the actor")
+			}
+		}
+	}), ringactor.Partitions(1))
+	play(t, testkit.Scenario{Nodes: 3, Kinds: []ringactor.Kind{kind}, AllowPanics: true}, func(w *testkit.World) {
+		steps, hasPanicked = nil, false
+		w.Await("the kind is placed", 30*time.Second, placed(kind, w.Nodes()...))
+		for _, text := range []string{"a", "b", "c"} {
+			w.Node(1).System().Root.Send(kind.PID("key"), wrapperspb.String(text))
+		}
+		w.RunFor(10 * time.Second)
+		want := []string{"start", "done", "start", "done", "a", "done", "b", "done", "c", "done"}
+		w.Require("no message comes between an Await and its continuation", slices.Equal(steps, want), "%v", steps)
+	})
+}
+
 // register is a state machine that keeps its last command.
 type register struct{ value wrapperspb.Int64Value }
 

@@ -106,6 +106,8 @@ type activation struct {
 	awaits   int // how many continuations of Await have yet to run
 	instance int // changes when those are no longer wanted
 	stopSent bool
+	context  *activationContext
+	toReplay int // how many stashed messages the actor has yet to get since its restart
 
 	// fault says why the actor has ended, and is empty after a regular end. The actor of a singleton function sets it
 	// itself before it stops.
@@ -265,6 +267,7 @@ func (c *activationContext) decorate(next actor.ContextDecoratorFunc) actor.Cont
 func (c *activationContext) init(ctx actor.Context) {
 	c.invoker, _ = ctx.(actor.MessageInvoker)
 	c.of.self = ctx.Self()
+	c.of.context = c
 	ctx.Set(c.of)
 }
 
@@ -320,7 +323,14 @@ func (c *activationContext) onStarted() {
 	c.of.ready.Store(true)
 	c.of.anyStarted.Store(true)
 	c.of.cantStart.Store(false)
-	for range len(c.stash) {
+	c.of.toReplay = len(c.stash)
+	c.replayStash()
+}
+
+// replayStash passes on the messages that were stashed before the restart. It pauses while the actor awaits something.
+func (c *activationContext) replayStash() {
+	for c.of.toReplay > 0 && c.of.awaits == 0 {
+		c.of.toReplay--
 		stashed := c.stash[0]
 		c.stash = c.stash[1:]
 		c.invoker.InvokeUserMessage(stashed)

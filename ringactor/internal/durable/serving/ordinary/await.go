@@ -66,7 +66,9 @@ func (a *activation) continueAfter(ctx actor.Context, err error, then func(error
 		then(err)
 	}
 	returned = true
-	if a.awaits--; a.awaits == 0 {
+	a.awaits--
+	a.context.replayStash()
+	if a.awaits == 0 {
 		a.signal(&actor.ResumeMailbox{})
 		a.stopIfHalted()
 	}
@@ -81,12 +83,13 @@ func (a *activation) onPanic(sender *actor.PID) {
 func (a *activation) forgetAwaits() {
 	a.instance++
 	a.awaits = 0
+	a.toReplay = 0
 }
 
 // stopIfHalted runs at the end of the actor's turns. The server doesn't send Stop itself, because that would overtake
 // the continuation of a message that the actor has begun.
 func (a *activation) stopIfHalted() {
-	if a.halted.Load() && a.awaits == 0 && !a.ending.Load() && !a.stopSent {
+	if a.halted.Load() && a.awaits == 0 && a.toReplay == 0 && !a.ending.Load() && !a.stopSent {
 		a.stopSent = true
 		a.signal(&actor.Stop{})
 	}

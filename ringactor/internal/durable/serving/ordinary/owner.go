@@ -17,6 +17,8 @@ import (
 const (
 	recordTimeout = 5 * time.Second
 	recordPause   = time.Second
+	// announcePause is the time between two attempts to announce a departure.
+	announcePause = 100 * time.Millisecond
 	// yieldTimeout is longer than the two election timeouts after which a replica gives a transfer up.
 	yieldTimeout = 30 * time.Second
 	// announceAfter is how long a transfer waits for the actors, because it needs no announcement if they have stopped.
@@ -25,6 +27,12 @@ const (
 
 // recordDue is the timer after which the owner is recorded again.
 type recordDue struct{ token uint64 }
+
+// announceDue is the timer after which a departure is announced again.
+type announceDue struct {
+	of    *departure
+	until time.Duration
+}
 
 func (s *server) ownerRecord(token uint64) *metadata.RecordOwner {
 	return &metadata.RecordOwner{
@@ -62,19 +70,33 @@ func (s *server) mayAnnounce() bool {
 	return len(s.yields) > 0 && s.host.handsOver() && d.announcement == unannounced && d.term == s.term
 }
 
-// announce tells the metadata that the partition's next leader must ask this server before it starts actors.
-func (s *server) announce(ctx actor.Context, d *departure) {
+// announce tells the metadata that the partition's next leader must ask this server before it starts actors. It repeats
+// its command until the given time, because the metadata may be electing a leader.
+func (s *server) announce(ctx actor.Context, d *departure, until time.Duration) {
 	d.announcement = announcing
 	command := s.ownerRecord(d.token)
 	command.HandsOver = true
-	actors.Ask(ctx, s.metadata(ctx), consensus.NewPropose(command), recordTimeout, func(res any, err error) {
+	actors.Ask(ctx, s.metadata(ctx), consensus.NewPropose(command), until-s.env.Boot(), func(res any, err error) {
 		if _, err := consensus.Reply[*consensus.Proposed](res, err); err == nil && d == s.departure {
 			s.handOver(d)
-		} else if d.announcement == announcing {
-			d.announcement = announceFailed
+			s.advance(ctx)
+		} else {
+			s.env.After(announcePause, ctx.Self(), &announceDue{d, until})
 		}
-		s.advance(ctx)
 	})
+}
+
+func (s *server) onAnnounceDue(ctx actor.Context, m *announceDue) {
+	switch d := m.of; {
+	case d != s.departure, d.announcement != announcing:
+	case d.term == s.term && s.env.Boot() < m.until:
+		s.announce(ctx, d, m.until)
+	default:
+		d.announcement = announceFailed
+		if !s.host.singleton { // the transfer doesn't wait for actors by key, and now their successors won't either
+			s.setStopReason(StopReplaced)
+		}
+	}
 }
 
 // mayTransfer reports whether the next leader would start no actor beside an old one, and miss no message.
@@ -93,7 +115,7 @@ func (s *server) mayTransfer(ctx actor.Context) bool {
 	case s.env.Boot() < d.began+announceAfter:
 		s.departureAlarm.Set(ctx, d.began+announceAfter, &departureDue{})
 	default:
-		s.announce(ctx, d)
+		s.announce(ctx, d, s.env.Boot()+recordTimeout)
 	}
 	return false
 }

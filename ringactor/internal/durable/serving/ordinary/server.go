@@ -137,6 +137,8 @@ func (s *server) Receive(ctx actor.Context) {
 		s.yields = append(s.yields, m)
 	case *recordDue:
 		s.recordOwner(ctx, m.token)
+	case *announceDue:
+		s.onAnnounceDue(ctx, m)
 	case *vitals.GetServing:
 		ctx.Respond(&vitals.Serving{Obstacle: s.obstacle()})
 

@@ -41,13 +41,26 @@ func (s *server) onInherit(ctx actor.Context, m *protocol.Inherit) {
 	case s.inheritance != nil:
 		answer = &protocol.Inherited{AllBusy: true}
 	default:
-		s.askedWith[m.GetPartition()] = m.GetToken()
-		s.leavePartition(ctx) // this node may not have heard of the resize yet
+		if m.GetToken() > s.askedWith[m.GetPartition()] {
+			s.askedWith[m.GetPartition()] = m.GetToken()
+			s.onNewSuccessor(ctx)
+		}
 		if s.departure != nil {
 			answer = s.nextPage(s.departure, m)
 		}
 	}
 	actors.Send(actors.Default, ctx, ctx.Sender(), answer)
+}
+
+// onNewSuccessor ends the service, because this node may not have heard of the election or the resize yet. A token that
+// is on its way may be lower than the successor's, so it is given up too. But the question may also be a late one, of a
+// leader that this node has replaced since. So it asks for another token, which it gets only if it really leads.
+func (s *server) onNewSuccessor(ctx actor.Context) {
+	wantsToken := s.attempt != nil
+	s.leavePartition(ctx)
+	if wantsToken && s.leads() {
+		s.getToken(ctx, 0)
+	}
 }
 
 func (s *server) nextPage(d *departure, m *protocol.Inherit) *protocol.Inherited {

@@ -146,6 +146,8 @@ func (s *server) onToken(ctx actor.Context, m *tokenConfirmed) {
 		s.inherit(ctx, predecessors, s.partitions)
 	case isOwnPredecessor, s.host.perPartition && !m.recorded:
 		s.recordOwner(ctx, s.token)
+	case s.partitions != 0 && !m.recorded: // the last owner's program was resizable, and this one may not be
+		s.recordOwner(ctx, s.token)
 	}
 	if s.host.singleton {
 		s.addKey("", true)
