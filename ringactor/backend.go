@@ -2,11 +2,15 @@ package ringactor
 
 import (
 	"context"
+	"fmt"
+	"iter"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/kindclient"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/topicview"
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
 )
 
@@ -31,4 +35,33 @@ func (m member) request(ctx context.Context, k Kind, key string, message proto.M
 	return router.Request(ctx, m.system, k.Name, key, message, options...)
 }
 
-func (m member) reader() kindclient.Reader { return kindclient.ReaderOf(m.system) }
+func (m member) reader() kindclient.Reader {
+	return membersReader{kindclient.ReaderOf(m.system), topicview.Of(m.system)}
+}
+
+// membersReader keeps a node whose types conflict from decoding the states that other nodes still serve.
+type membersReader struct {
+	kindclient.Reader
+	view *topicview.View
+}
+
+func (r membersReader) check(kind string) error {
+	if r.view.Misreads(kind) {
+		return fmt.Errorf(`%w: this node's program would misread the states of kind %q: see "rivven-node status"`, ErrUnavailable, kind)
+	}
+	return nil
+}
+
+func (r membersReader) Scan(ctx context.Context, kind, prefix, after string) iter.Seq2[*protocol.KeyState, error] {
+	if err := r.check(kind); err != nil {
+		return func(yield func(*protocol.KeyState, error) bool) { yield(nil, err) }
+	}
+	return r.Reader.Scan(ctx, kind, prefix, after)
+}
+
+func (r membersReader) Querier(ctx context.Context, q kindclient.Query) (kindclient.Querier, error) {
+	if err := r.check(q.Kind); err != nil {
+		return nil, err
+	}
+	return r.Reader.Querier(ctx, q)
+}

@@ -216,6 +216,9 @@ func TestDeployCheck(t *testing.T) {
 		}
 		return err
 	})
+	if health, err := c.members[2].client().Ready(t.Context()); err == nil {
+		t.Errorf("a rolling deployment would go on, because the node is ready: %+v", health)
+	}
 	c.expect("added", check, 0, "0 errors")
 	c.deploy("added", c.members[2])
 	if findings := fmt.Sprint(c.status(c.members[0]).Diagnosis.Findings); strings.Contains(findings, "would misread") {

@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/backups/logcopy"
 	"github.com/hupe1980/rivven-cluster/raftactor/applier"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -26,6 +27,8 @@ type Gaps struct {
 	Unchecked string `json:"unchecked,omitempty"`
 	// TrackedTopics names the tracked topics of which it has only the metadata, and no log.
 	TrackedTopics []string `json:"tracked_topics,omitempty"`
+	// UnsavedTopics are those of them that haven't opted out with log.backup=false.
+	UnsavedTopics []string `json:"unsaved_topics,omitempty"`
 }
 
 func trackedTopics(state metadata.State) (names []string) {
@@ -57,6 +60,11 @@ func (r *Reader) notePartitions(head *GroupHeader, data io.Reader) {
 // gaps returns what a backup lacks that was read to its end.
 func (r *Reader) gaps() Gaps {
 	gaps := Gaps{SilentNodes: r.ending.SilentNodes, TrackedTopics: withoutLogs(trackedTopics(r.metadata), r.logs)}
+	for _, name := range gaps.TrackedTopics {
+		if logcopy.IsWanted(r.metadata.Topic(name).SettingsMap()) {
+			gaps.UnsavedTopics = append(gaps.UnsavedTopics, name)
+		}
+	}
 	var partitions []string // the groups that the metadata name
 	for p := range r.metadata.KindPartitions() {
 		partitions = append(partitions, r.metadata.Kind(p.GetKind()).Group(p).Name())

@@ -27,6 +27,8 @@ const (
 // A program may serve the kind if its types are among them, so a rollback always works. Other types must fit the newest
 // version. They needn't fit the older ones, because that would forbid to replace a field in two deployments: {Cents},
 // then {Cents, Amount}, and finally {Amount}.
+//
+// A rollback makes its version the newest again, because that is the one whose values the next program will find.
 type Accepted []Kind
 
 // Conflict is a reason why a program would misread what a kind stores.
@@ -63,11 +65,14 @@ func Conflicts(old, next *Kind) (all []Conflict) {
 }
 
 // Has reports whether the types of a kind have been accepted.
-func (a Accepted) Has(k *Kind) bool {
+func (a Accepted) Has(k *Kind) bool { return slices.ContainsFunc(a, k.hasTypesOf) }
+
+// EndsWith reports whether they are the newest version.
+func (a Accepted) EndsWith(k *Kind) bool { return len(a) > 0 && k.hasTypesOf(a[len(a)-1]) }
+
+func (k *Kind) hasTypesOf(known Kind) bool {
 	isSame := func(t, u Type) bool { return t.Name == u.Name && slices.Equal(t.Fields, u.Fields) }
-	return slices.ContainsFunc(a, func(known Kind) bool {
-		return known.Workflow == k.Workflow && known.Version == k.Version && slices.EqualFunc(known.Types, k.Types, isSame)
-	})
+	return known.Workflow == k.Workflow && known.Version == k.Version && slices.EqualFunc(known.Types, k.Types, isSame)
 }
 
 // Conflicts returns why a program must not serve the kind, or nil if it may.
@@ -91,7 +96,8 @@ func (a Accepted) Conflicts(k *Kind) []Conflict {
 
 // With returns the versions with the types of a kind as the newest.
 func (a Accepted) With(k *Kind) Accepted {
-	return append(slices.Clip(a), Kind{Workflow: k.Workflow, Version: k.Version, Types: k.Types})
+	others := slices.DeleteFunc(slices.Clone(a), k.hasTypesOf)
+	return append(others, Kind{Workflow: k.Workflow, Version: k.Version, Types: k.Types})
 }
 
 // Encode returns the stored form of as many of the newest versions as the limits allow. It returns nil if even the

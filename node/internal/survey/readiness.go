@@ -6,6 +6,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/hupe1980/rivven-cluster/internal/status/finding"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/raftactor/hosting"
 )
@@ -53,6 +54,16 @@ func (s *surveyor) checkReadiness(ctx actor.Context, then func(missing string)) 
 	})
 }
 
+// conflictsAlone reports whether this node's types conflict while those of another node don't. A deployment that waits for
+// readiness must stop then. If all nodes conflict, that would only take their other kinds away too.
+func (v *View) conflictsAlone() bool {
+	conflicts := func(n *node) bool {
+		return slices.ContainsFunc(n.problems, func(p *Problem) bool { return p.Cause == finding.ProgramsConflict.Cause })
+	}
+	isSelfInConflict := slices.ContainsFunc(v.nodes, func(n *node) bool { return n.id == v.self && conflicts(n) })
+	return isSelfInConflict && slices.ContainsFunc(v.nodes, func(n *node) bool { return n.reported && !conflicts(n) })
+}
+
 // wantsHere reports whether a group should have a voter on this node, and that one matches.
 func (v *View) wantsHere(g *Group, matches func(member) bool) bool {
 	return slices.ContainsFunc(g.wanted, func(m member) bool { return m.node.id == v.self && matches(m) })
@@ -64,6 +75,9 @@ func (v *View) wantsHere(g *Group, matches func(member) bool) bool {
 func (v *View) catchingUp() string {
 	if !v.current {
 		return v.doubt()
+	}
+	if v.conflictsAlone() {
+		return `this node's program would misread what a kind stores: see "rivven-node status"`
 	}
 	behind := v.filter(func(g *Group) bool {
 		if g == v.Groups[0] && v.local.TargetVoters == 0 {

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"maps"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -29,6 +30,9 @@ type Table struct {
 
 // View belongs to one actor system. Only the manager changes it, and any goroutine may read it.
 type View struct {
+	// misread has the kinds whose accepted types conflict with those of this node's program.
+	misread atomic.Pointer[[]string]
+
 	table atomic.Pointer[Table]
 	time  atomic.Pointer[Time]
 
@@ -120,6 +124,15 @@ func (v *View) Publish(t *Table) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	maps.DeleteFunc(v.newer, func(_ string, n news) bool { return n.index <= t.Index })
+}
+
+// SetMisread replaces the kinds whose states this node's program would misread.
+func (v *View) SetMisread(kinds []string) { v.misread.Store(&kinds) }
+
+// Misreads reports whether a kind is among those.
+func (v *View) Misreads(kind string) bool {
+	kinds := v.misread.Load()
+	return kinds != nil && slices.Contains(*kinds, kind)
 }
 
 // Changed hides a topic that this node has created or deleted, until a later read has shown how far the table must get.

@@ -23,6 +23,8 @@ import (
 type walletProgram struct {
 	kind ringactor.Kind
 	add  func(ctx context.Context, n *node.Node, key string, cents int) (int, error)
+	// scan returns the first balance.
+	scan func(ctx context.Context, n *node.Node) (int, error)
 }
 
 func walletsOf[S any](balance func(*S) *int) walletProgram {
@@ -33,6 +35,11 @@ func walletsOf[S any](balance func(*S) *int) walletProgram {
 	})
 	return walletProgram{wallets.Kind, func(ctx context.Context, n *node.Node, key string, cents int) (int, error) {
 		return add.Request(ctx, n, key, cents)
+	}, func(ctx context.Context, n *node.Node) (int, error) {
+		for found, err := range wallets.Scan(ctx, n) {
+			return *balance(&found.State), err
+		}
+		return 0, nil
 	}}
 }
 
@@ -107,6 +114,11 @@ func TestScenarioARenamedFieldNeverReadsAsZero(t *testing.T) {
 		for id := 1; id <= 2; id++ {
 			c.deploy(renamed, id)
 			c.expect("the old nodes serve all partitions", 0, nil)
+			err := begin(c.World, c.Node(id), func(ctx context.Context, n *node.Node) error {
+				_, err := renamed.scan(ctx, n)
+				return err
+			})()
+			c.Require("a new node scans nothing", errors.Is(err, ringactor.ErrUnavailable), "its scan ends with %v", err)
 		}
 		c.deploy(renamed, 3)
 		c.expect("no node serves the kind", 0, ringactor.ErrUnavailable)
@@ -114,6 +126,20 @@ func TestScenarioARenamedFieldNeverReadsAsZero(t *testing.T) {
 		c.expect("one node that is rolled back serves it", 0, nil)
 		c.deploy(withTag, 1, 2, 3)
 		c.expect("the corrected program serves it", 0, nil)
+	})
+}
+
+func TestScenarioTypesAreComparedWithTheVersionOfARollback(t *testing.T) {
+	type walletWithLimit struct{ Limit int }
+	type walletWithAmount struct{ Limit, Amount int }
+	withLimit := walletsOf(func(w *walletWithLimit) *int { return &w.Limit })
+	withBalanceAndLimit := walletsOf(func(w *struct{ Cents, Limit int }) *int { return &w.Cents })
+	playWallets(t, func(c *walletCluster) {
+		c.deploy(withBalanceAndLimit, 1, 2, 3)
+		c.deploy(withLimit, 3)
+		c.deploy(withBalanceAndLimit, 3)
+		c.deploy(walletsOf(func(w *walletWithAmount) *int { return &w.Amount }), 1, 2, 3)
+		c.expect("no node serves the kind", 0, ringactor.ErrUnavailable)
 	})
 }
 

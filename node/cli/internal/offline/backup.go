@@ -123,6 +123,10 @@ func saveBackup(ctx context.Context, c *client.Client, path string, options clie
 			return fmt.Errorf("the backup lacks the groups %s, because node %d runs a version that sends only its own: ask a node that is upgraded, or use --partial",
 				groupList(summary.Missing), summary.NodeID)
 		}
+		if topics := summary.UnsavedTopics; len(topics) > 0 && !options.Partial {
+			return fmt.Errorf("the backup lacks the events of %s, such as %q: ask a node that is upgraded, or use --partial",
+				plural.Of(len(topics), "topic"), topics[0])
+		}
 		return nil
 	})
 	return summary, err

@@ -107,12 +107,13 @@ func (t *typeCheck) compare(own *schema.Kind, k *metadata.Kind, old verdict) ver
 		v.conflict = conflicts[0]
 		t.m.log.Error("this node doesn't serve a kind, because its types conflict with those that the kind has accepted",
 			zap.String("kind", k.Name), zap.Stringer("conflict", v.conflict), zap.String("next_step", waysOut))
-	case accepted.Has(own):
+	case accepted.EndsWith(own):
 		v.wasRecorded = true
 	case !v.wasRecorded:
 		v.proposal = accepted.With(own).Encode()
 		// A node that has served the kind during an upgrade goes on, because it has written values already.
-		if v.proposal != nil && !(isSameKind && old.admission == admitted) {
+		// So does one that is rolled back.
+		if v.proposal != nil && !accepted.Has(own) && !(isSameKind && old.admission == admitted) {
 			v.admission = recording
 		}
 	}
@@ -122,6 +123,7 @@ func (t *typeCheck) compare(own *schema.Kind, k *metadata.Kind, old verdict) ver
 // report makes the conflicts a finding of the node, or withdraws that.
 func (t *typeCheck) report(ctx actor.Context) {
 	kinds := slices.DeleteFunc(slices.Sorted(maps.Keys(t.verdicts)), func(kind string) bool { return t.admissionOf(kind) != conflicting })
+	t.m.view.SetMisread(kinds)
 	problem := actors.Problem{Cause: finding.ProgramsConflict.Cause}
 	if len(kinds) > 0 {
 		problem.Message = "its program would misread what is stored, so it doesn't serve the kind " + strings.Join(kinds, ", nor ")
