@@ -2,6 +2,7 @@ package worlds_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -181,7 +182,13 @@ func runTally(t *testing.T, firstWorker int, cursorGroups uint32, script func(*t
 }
 
 func (y *tally) awaitEffects() {
-	stage.Until(y.w, "the consumer catches up", time.Minute, func() error { return y.check(context.Background(), y.w.Node(1).Running()) })
+	stage.Until(y.w, "the consumer catches up", time.Minute, func() error {
+		n := y.w.Node(1).Running()
+		if n == nil {
+			return errors.New("node 1 doesn't run")
+		}
+		return y.check(context.Background(), n)
+	})
 }
 
 // saveAndRestore saves the cluster under 200 events a second, destroys all but its logs, and restores it.
@@ -251,7 +258,10 @@ func TestConsumersSkipNothingAfterARestorePoint(t *testing.T) {
 			}
 			err = saved.Check(parts)
 			w.Require(pointWhole, err == nil, "%v", err)
-			saved.Restore = func(t recovery.Target) (*recovery.NewCluster, error) { return recovery.RestorePoint(ctx, reader, t) }
+			saved.Restore = func(t recovery.Target) (*recovery.NewCluster, error) {
+				t.Logs.Without = []string{"*"} // they have survived
+				return recovery.RestorePoint(ctx, reader, t)
+			}
 			settings = config.Backup{}
 		})
 	})
