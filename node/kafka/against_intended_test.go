@@ -220,7 +220,7 @@ var intended = []intention{
 		reason: "A minimum above the replication factor is a promise that no write could keep.",
 	},
 	{
-		step: "values: cleanup.policy=compact|compacted-settings: another policy *", kafka: "0", we: "INVALID_CONFIG",
+		step: "values: cleanup.policy=compact|compacted-settings: another policy *|compacted-settings: only a retention", kafka: "0", we: "INVALID_CONFIG",
 		reason: "Compaction is chosen when a topic is created, because its stored data has another form.",
 	},
 	{

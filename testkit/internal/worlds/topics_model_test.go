@@ -33,7 +33,7 @@ type brokerModel struct {
 	refused map[string]bool
 	disks   map[uint64]*spiedDisk
 	// cannotLead is a node whose actors fail as soon as they lead, or 0. That fault never ends, so it spares
-	// a partition whose other in-sync copies are lost, which nothing else could serve.
+	// a partition whose other in-sync copies are lost, which nothing else could serve. It also spares one that moves to that node alone.
 	cannotLead uint64
 	moved      bool
 	// deleted lists the ids of the topics whose deletion was committed.

@@ -166,13 +166,19 @@ func (r *spiedReplica) Resigned() {
 	r.Replica.Resigned()
 }
 
+// isOnlyTarget reports whether the partition is moving to this replica alone.
+func (r *spiedReplica) isOnlyTarget() bool {
+	target := r.model.w.View().Table().Partition(r.Key().Topic, r.Key().Partition).GetMove().GetTarget()
+	return len(target) == 1 && target[0] == r.Host().Node
+}
+
 // passes checks a message, and reports whether the actor should get it.
 func (r *spiedReplica) passes(message any) bool {
 	m, key := r.model, r.Key()
 	switch message := message.(type) {
 	case *topic.Lead:
 		r.endRole()
-		if required, _ := r.Required(); r.Host().Node == m.cannotLead && len(required) > 1 {
+		if required, _ := r.Required(); r.Host().Node == m.cannotLead && len(required) > 1 && !r.isOnlyTarget() {
 			r.Fail(errors.New("a fault of the test"))
 			return false
 		}
