@@ -224,10 +224,6 @@ var intended = []intention{
 		reason: "Compaction is chosen when a topic is created, because its stored data has another form.",
 	},
 	{
-		step: "compacted-settings: a maximum lag with a retention", kafka: "0", we: "INVALID_CONFIG",
-		reason: "The topic was created without a cleaner, so we couldn't keep that promise.",
-	},
-	{
 		step: "values: cleanup.policy=|values: max.decompressed.message.bytes=*", kafka: "0", we: "INVALID_CONFIG",
 		reason: "We wouldn't enforce these. A retention of -1 and max.message.bytes do the same jobs.",
 	},
