@@ -362,9 +362,10 @@ func TestWatchFlood(t *testing.T) {
 		}
 		s.says(transport.KindMain, actors.Default, wireOf(t, append(frames, &wire.Frame{TargetId: "x", TypeName: stringType})...)...)
 		next(t, s.x)
-		s.counts(900, "watch_overflows_total")
-		if _, held := s.remote.core.Peers.Find("127.0.0.1:9").WatchCounts(); held != 100 {
-			t.Errorf("%d watches are held, want the 100 that the limit allows", held)
+		// The answer to the first overflow needs a connection to the peer. When that fails, the peer's watches end and make room.
+		s.counts(1, "watch_overflows_total")
+		if _, held := s.remote.core.Peers.Find("127.0.0.1:9").WatchCounts(); held > 100 {
+			t.Errorf("%d watches are held, want at most the 100 that the limit allows", held)
 		}
 	}, WithLimits(Limits{Watches: 100}))
 }

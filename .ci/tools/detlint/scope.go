@@ -43,6 +43,8 @@ var exempt = []string{
 	"internal/workloads/record.go", "internal/workloads/table.go", // read and write the records of tests, outside of their worlds
 	"internal/process/lifetime/closing.go", // only real files are waited for
 	"node/coord/context.go",                // a context has a channel; it waits for none
+	// It walks a message with protobuf's Range. The order only decides which of several new fields an error names.
+	"raftactor/applier/fields.go",
 	// They schedule the goroutines of tasks.
 	"testkit/world/task.go", "testkit/world/wait.go", "testkit/world/context.go", "testkit/world/content.go",
 }

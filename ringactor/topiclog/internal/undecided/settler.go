@@ -15,8 +15,9 @@ import (
 
 const (
 	settlerName = actors.ReservedPrefix + "log-settler"
-	// roundPause lies between two rounds of the settler. A round costs three requests to the ledger, however many logs it settles.
-	roundPause = time.Second
+	// roundPause lies between two rounds of the settler. A round costs a few requests to the ledger, however many logs it settles.
+	// But it lists all open transactions, so each of those adds pausePerOpen. Otherwise thousands would keep the ledger busy.
+	roundPause, pausePerOpen = time.Second, 2 * time.Millisecond
 )
 
 // Ledger is what the settler asks.
@@ -41,7 +42,7 @@ type watched struct {
 
 type (
 	roundDue   struct{}
-	roundEnded struct{}
+	roundEnded struct{ open int }
 )
 
 // IgnoreDeadLetterLogging keeps protoactor quiet while the node stops.
@@ -90,6 +91,8 @@ func (w watched) release() bool {
 type settler struct {
 	book   Ledger
 	tables []watched
+	// open is how many open transactions the last round has listed.
+	open int
 	// isBusy is true from setting the timer until the end of its round. cancel is nil except during the round.
 	isBusy bool
 	cancel func()
@@ -103,12 +106,12 @@ func (s *settler) Receive(ctx actor.Context) {
 	case roundDue:
 		root, self, tables := ctx.ActorSystem().Root, ctx.Self(), slices.Clone(s.tables)
 		s.cancel = actors.Go(ctx, 0, func(ctx context.Context) {
-			defer root.Send(self, roundEnded{})
-			settle(ctx, s.book, tables)
+			root.Send(self, roundEnded{open: settle(ctx, s.book, tables)})
 		})
 	case roundEnded:
 		s.cancel()
 		s.isBusy, s.cancel = false, nil
+		s.open = m.open
 		s.tables = slices.DeleteFunc(s.tables, watched.release)
 	case *actor.Stopping:
 		s.tables = nil
@@ -118,7 +121,7 @@ func (s *settler) Receive(ctx actor.Context) {
 	}
 	if !s.isBusy && len(s.tables) > 0 {
 		s.isBusy = true
-		actors.EnvOf(ctx).After(roundPause, ctx.Self(), roundDue{})
+		actors.EnvOf(ctx).After(roundPause+time.Duration(s.open)*pausePerOpen, ctx.Self(), roundDue{})
 	}
 }
 
@@ -128,14 +131,18 @@ type question struct {
 	unknown stretch
 }
 
-// settle is one round. After a failure the tables stay as they are, which is always safe.
-func settle(ctx context.Context, book Ledger, tables []watched) {
+// settle is one round. After a failure the tables stay as they are, which is always safe. It returns the
+// number of open transactions in the cluster.
+func settle(ctx context.Context, book Ledger, tables []watched) int {
 	history := book.History()
 	questions := make([]question, len(tables))
 	for i, w := range tables {
 		questions[i] = w.question(history)
 	}
 	pending, err := book.Pending(ctx)
+	if err != nil {
+		return 0
+	}
 	for i := 0; i < len(tables) && err == nil; i++ {
 		w, q := tables[i], questions[i]
 		if pending.MayHaveLost(w.key.Topic) {
@@ -152,6 +159,7 @@ func settle(ctx context.Context, book Ledger, tables []watched) {
 			w.wake()
 		}
 	}
+	return int(min(pending.Status.GetOpen(), ledger.MaxOpen))
 }
 
 func (t *Table) question(history uint64) question {
