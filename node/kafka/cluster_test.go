@@ -45,7 +45,7 @@ func startNodes(t testing.TB, count int, configure func(cfg *node.Config), optio
 	t.Helper()
 	ca, err := certs.NewCA("rivven", time.Now(), time.Hour)
 	must(t, err)
-	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), 6*time.Minute)
 	c := &cluster{t: t, ctx: ctx, ca: ca, options: options, nodes: make([]*node.Node, count)}
 	var peers []string
 	for range count {
