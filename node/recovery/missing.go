@@ -27,7 +27,7 @@ type Gaps struct {
 	Unchecked string `json:"unchecked,omitempty"`
 	// TrackedTopics names the tracked topics of which it has only the metadata, and no log.
 	TrackedTopics []string `json:"tracked_topics,omitempty"`
-	// UnsavedTopics are those of them that haven't opted out with log.backup=false.
+	// UnsavedTopics lists the TrackedTopics that haven't opted out with log.backup=false.
 	UnsavedTopics []string `json:"unsaved_topics,omitempty"`
 }
 

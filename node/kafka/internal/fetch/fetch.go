@@ -62,7 +62,7 @@ type slot struct {
 	isDone bool
 	// IsCompacted means that the log has hidden events, among which a reader could wait although it is past the end.
 	isCompacted bool
-	// confirmedAt is that of the slot's last page or bounds.
+	// confirmedAt is when the slot's last page or bounds were confirmed.
 	confirmedAt time.Duration
 	// tail is where the request waits for the partition's next event, or nil.
 	tail *tail

@@ -15,7 +15,8 @@ import (
 // come back from a file at any time. A recent failure is in the item of its block, so that an abort writes little. Older blocks
 // are compressed together, as a pack.
 //
-// A transaction can end an hour after its block was packed. The block then gets an item again, and its bits are those of both.
+// A transaction can end an hour after its block was packed. The block then gets an item again,
+// and readers combine the bits of that item with those of the pack.
 
 const (
 	packBlocks  = 64
