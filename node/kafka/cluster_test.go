@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/asynkron/protoactor-go/extensions"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -27,12 +28,13 @@ import (
 
 // cluster is three real nodes in this process, which serve Kafka's clients on loopback.
 type cluster struct {
-	t       testing.TB
-	ctx     context.Context
-	ca      *certs.CA
-	configs []node.Config
-	options []node.Option
-	nodes   []*node.Node
+	t          testing.TB
+	ctx        context.Context
+	ca         *certs.CA
+	configs    []node.Config
+	options    []node.Option
+	extensions []extensions.Extension
+	nodes      []*node.Node
 }
 
 // startCluster returns once a topic can have three replicas. configure may be nil.
@@ -42,6 +44,11 @@ func startCluster(t testing.TB, configure func(cfg *node.Config)) *cluster {
 }
 
 func startNodes(t testing.TB, count int, configure func(cfg *node.Config), options ...node.Option) *cluster {
+	t.Helper()
+	return newCluster(t, count, configure, options...).startAll()
+}
+
+func newCluster(t testing.TB, count int, configure func(cfg *node.Config), options ...node.Option) *cluster {
 	t.Helper()
 	ca, err := certs.NewCA("rivven", time.Now(), time.Hour)
 	must(t, err)
@@ -70,12 +77,23 @@ func startNodes(t testing.TB, count int, configure func(cfg *node.Config), optio
 			}
 		}
 	})
+	return c
+}
+
+// with gives each node an extension of its actor system. A running system can't safely take one.
+func (c *cluster) with(extension extensions.Extension) *cluster {
+	c.extensions = append(c.extensions, extension)
+	return c
+}
+
+func (c *cluster) startAll() *cluster {
+	c.t.Helper()
 	for i := range c.nodes {
 		c.start(i)
 	}
 	for _, n := range c.nodes {
-		must(t, n.WaitReady(ctx))
-		must(t, n.Topics().Ensure(ctx, "ready", topic.Config{Partitions: 1, ReplicationFactor: count}))
+		must(c.t, n.WaitReady(c.ctx))
+		must(c.t, n.Topics().Ensure(c.ctx, "ready", topic.Config{Partitions: 1, ReplicationFactor: len(c.nodes)}))
 	}
 	return c
 }
@@ -98,7 +116,11 @@ func (c *cluster) start(i int) {
 	if testing.Verbose() {
 		log = zaptest.NewLogger(c.t, zaptest.Level(zap.WarnLevel)).Named(c.configs[i].NodeName)
 	}
-	n, err := node.Start(c.ctx, live.NewSystem().ActorSystem, c.configs[i], append([]node.Option{node.WithLogger(log)}, c.options...)...)
+	system := live.NewSystem().ActorSystem
+	for _, extension := range c.extensions {
+		system.Extensions.Register(extension)
+	}
+	n, err := node.Start(c.ctx, system, c.configs[i], append([]node.Option{node.WithLogger(log)}, c.options...)...)
 	must(c.t, err)
 	c.nodes[i] = n
 	host, _, _ := net.SplitHostPort(c.configs[i].Kafka.Bind)

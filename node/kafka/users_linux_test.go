@@ -7,10 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"go.uber.org/zap"
 
-	"github.com/hupe1980/rivven-cluster/actors/live"
-	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/internal/devhost"
 	"github.com/hupe1980/rivven-cluster/node/internal/fortests/otheruser"
 	"github.com/hupe1980/rivven-cluster/node/kafka"
@@ -37,13 +34,7 @@ func TestWithoutTokensOtherUsersAreRefused(t *testing.T) {
 
 func TestDevServesKafkasClientsOfEveryUser(t *testing.T) {
 	dial := otheruser.Dialer(t, otheruser.Nobody)
-	c := startNodes(t, 1, nil)
-	must(t, c.nodes[0].Shutdown(c.ctx))
-	system := live.NewSystem().ActorSystem
-	system.Extensions.Register(&devhost.Host{})
-	n, err := node.Start(c.ctx, system, c.configs[0], node.WithLogger(zap.NewNop()))
-	must(t, err)
-	c.nodes[0] = n
+	c := newCluster(t, 1, nil).with(&devhost.Host{}).startAll()
 	c.until("the other user is served", func() bool {
 		socket, err := dial(c.ctx, "tcp", c.address(0))
 		must(t, err)
