@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"os"
 	"slices"
 	"syscall"
 	"testing"
@@ -13,12 +14,20 @@ import (
 
 type dialer func(ctx context.Context, network, address string) (net.Conn, error)
 
+func skipOutsideCI(t *testing.T, reason string) {
+	t.Helper()
+	if os.Getenv("RIVVEN_REQUIRE_PROGRAMS") != "" {
+		t.Fatal(reason)
+	}
+	t.Skip(reason)
+}
+
 // connect returns both ends of a connection on loopback.
 func connect(t *testing.T, address string, dial dialer) (client, accepted net.Conn) {
 	t.Helper()
 	listener, err := net.Listen("tcp", address)
 	if err != nil {
-		t.Skipf("this machine has no such address: %v", err)
+		skipOutsideCI(t, "this machine has no such address: "+err.Error())
 	}
 	defer listener.Close()
 	if client, err = dial(t.Context(), "tcp", listener.Addr().String()); err != nil {
@@ -35,7 +44,7 @@ func connect(t *testing.T, address string, dial dialer) (client, accepted net.Co
 // This is also the test of the layouts, on the systems that have them.
 func TestTheSystemNamesTheOwnUser(t *testing.T) {
 	if len(lookups) == 0 {
-		t.Skip("this system doesn't tell who is calling")
+		skipOutsideCI(t, "this system doesn't tell who is calling")
 	}
 	for _, address := range []string{"127.0.0.1:0", "[::1]:0"} {
 		t.Run(address, func(t *testing.T) {

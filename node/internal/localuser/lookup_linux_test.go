@@ -22,7 +22,7 @@ func forEachLookup(t *testing.T, test func(t *testing.T, find lookup)) {
 	for name, find := range map[string]lookup{"netlink": askKernel, "proc": scanProc} {
 		t.Run(name, func(t *testing.T) {
 			if works, _ := (&chooser{candidates: []lookup{find}}).choose(); works == nil {
-				t.Skip("this kernel doesn't offer it")
+				skipOutsideCI(t, "this kernel doesn't offer it")
 			}
 			test(t, find)
 		})
