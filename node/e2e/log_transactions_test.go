@@ -59,8 +59,10 @@ func TestOperatorLooksAfterTheLedger(t *testing.T) {
 	o.command(o.asked, "backup", "save", "first")
 	o.commit(4)
 	o.restore("first")
-	o.decide(sourceTopic+" 0 2", processedTopic+" 0 1")
+	o.awaitFinding(client.CauseRecordsHidden, sourceTopic, processedTopic)
 	o.commit(8)
+	o.reads(2, 2) // a reader that went on to the 8 would never get the 4
+	o.decide(sourceTopic+" 0 2", processedTopic+" 0 1")
 	o.reads(2+4+8, 2+8)
 
 	o.command(o.asked, "kinds", "update", ledgerKind, "--replicas", "1")
@@ -196,7 +198,7 @@ func (o *ledgerOperator) repair(source string) {
 	o.wait(o.asked, 3)
 }
 
-// decide begins before any reader has met the lost records.
+// decide needs no reader to have met the lost records.
 func (o *ledgerOperator) decide(firstOffsets ...string) {
 	o.t.Helper()
 	o.awaitFinding(client.CauseRecordsHidden, sourceTopic, processedTopic)

@@ -32,6 +32,8 @@ func withLedger(t *testing.T, answer func(request proto.Message) any, test func(
 			switch m := ctx.Message().(type) {
 			case *ringactor.Call:
 				ctx.Respond(answer(m.Message))
+			case *nodeview.ReadTopics:
+				ctx.Respond(answer(m.Query))
 			case *nodeview.WriteTopics:
 				ctx.Respond(&nodeview.TopicsAnswer[metadata.State]{})
 			}
@@ -160,4 +162,19 @@ func TestFatesAcrossBlocksAreAskedOnceInEachHistory(t *testing.T) {
 		expect(3)
 		expect(3)
 	})
+}
+
+func TestNodeThatKnowsOfNoLedgerAsksTheMajority(t *testing.T) {
+	for name, row := range map[string]struct{ majority, want error }{
+		"there is none":     {partition.ErrNotFound, nil},
+		"the node lags":     {nil, partition.ErrUnavailable},
+		"the node is alone": {partition.ErrNoLeader, partition.ErrUnavailable},
+	} {
+		answer := func(proto.Message) any { return &nodeview.TopicsAnswer[metadata.State]{Err: row.majority} }
+		withLedger(t, answer, func(t *testing.T, c *Client) {
+			if _, err := c.Pending(t.Context()); !errors.Is(err, row.want) {
+				t.Errorf("%s: got %v, want %v", name, err, row.want)
+			}
+		})
+	}
 }

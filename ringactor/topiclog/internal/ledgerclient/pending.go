@@ -2,13 +2,17 @@ package ledgerclient
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/ledger"
+	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/topicview"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
 // History names the ledger's present life, and is never 0. A restore and a repair change it, but the ledger's creation doesn't.
@@ -25,6 +29,9 @@ func (c *Client) Pending(ctx context.Context) (*ledger.Pending, error) {
 	case table.Level == 0:
 		return nil, fmt.Errorf("%w: this node %s", partition.ErrUnavailable, topicview.NotLoaded)
 	case !table.State.UsesTransactions():
+		if err := c.confirmAbsence(ctx); err != nil {
+			return nil, err
+		}
 		return p, nil
 	}
 	for request := (&ledger.List{OnlyOpen: true}); request != nil; {
@@ -48,4 +55,14 @@ func (c *Client) Pending(ctx context.Context) (*ledger.Pending, error) {
 		return nil, err
 	}
 	return p, nil
+}
+
+// confirmAbsence asks the metadata's majority, because this node's copy may be older than the cluster's first transaction.
+func (c *Client) confirmAbsence(ctx context.Context) error {
+	query := &nodeview.ReadTopics{Query: &metadata.GetKind{Name: ledger.KindName}, Timeout: c.patience}
+	res, _ := c.life.Ask(ctx, c.system.NewLocalPID(actors.NameRing), query, c.patience) // without an answer, res is nil
+	if answer, ok := res.(*nodeview.TopicsAnswer[metadata.State]); ok && errors.Is(answer.Err, partition.ErrNotFound) {
+		return nil
+	}
+	return fmt.Errorf("%w: the ledger of transactions may have been created just now", partition.ErrUnavailable)
 }

@@ -1,6 +1,8 @@
 package ledgerkind
 
 import (
+	"time"
+
 	"github.com/hupe1980/rivven-cluster/internal/ledger"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
 )
@@ -57,3 +59,7 @@ func (b book) checkJoin(a account, m *ledger.Join) *ledger.Outdated {
 	}
 	return nil
 }
+
+// outdatedLevel answers a Join that is meant for the other format, while one of two nodes is learning of the new feature
+// level. Its age makes the sender treat the request as late, so the producer repeats it.
+func outdatedLevel() *ledger.Outdated { return &ledger.Outdated{AgeMs: -time.Hour.Milliseconds()} }
