@@ -91,7 +91,28 @@ func (a Accepted) Conflicts(k *Kind) []Conflict {
 			}
 		}
 	}
-	return Conflicts(&newest, k)
+	return append(Conflicts(&newest, k), a.returningFields(k)...)
+}
+
+// returningFields finds the fields that the newest version lacks, and that a program has again with another type. Say
+// that Bonus was a number until a rollback. Some states still have it, so it can't come back as a text.
+func (a Accepted) returningFields(k *Kind) (all []Conflict) {
+	isLater := map[[2]string]bool{} // by a type's name and a field's place
+	for i, earlier := range slices.Backward(a) {
+		if i < len(a)-1 && earlier.Format() == k.Format() {
+			for _, c := range Compare(&earlier, k) {
+				if c.Sort == Retyped && !isLater[[2]string{c.Type.Name, c.Old.place()}] {
+					all = append(all, Conflict{c.String(), c.Advice()})
+				}
+			}
+		}
+		for _, t := range earlier.Types {
+			for _, f := range t.Fields {
+				isLater[[2]string{t.Name, f.place()}] = true
+			}
+		}
+	}
+	return all
 }
 
 // With returns the versions with the types of a kind as the newest.

@@ -41,6 +41,8 @@ func TestAProgramMustBeAcceptedOrFitTheNewestTypes(t *testing.T) {
 		"two deployments":        {[]*Kind{cents, both}, amount, ""},
 		"a rollback":             {[]*Kind{cents, both, amount}, cents, ""},
 		"an old name again":      {[]*Kind{cents, both, amount}, kindOf("State@1 Cents:int64 Fee:int64"), "Amount is gone"},
+		"a field returns":        {[]*Kind{both, cents}, kindOf("State@1 Cents:int64 Amount:int64 Fee:int64"), ""},
+		"it returns as a text":   {[]*Kind{both, cents}, kindOf("State@1 Cents:int64 Amount:string"), "from int64 to string"},
 		"a collection returns":   {[]*Kind{withItems("Sku:string"), cents}, withItems("Name:string"), "Sku is gone"},
 		"another sort of values": {[]*Kind{cents}, &Kind{Types: []Type{{Name: ProtoState}}}, "expects protobuf messages"},
 		"no description":         {[]*Kind{cents}, &Kind{TooLarge: true}, ""},

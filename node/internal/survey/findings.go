@@ -29,7 +29,8 @@ func (v *View) findings() []client.Finding {
 	if !v.local.Joined || v.local.Stopping {
 		return nil
 	}
-	return slices.Concat(v.replicaFindings(), v.lostFindings(), v.stateFindings(), v.leaderFindings(), v.splitFindings(), v.topicFindings(), v.tokenFindings(), v.ledgerFindings(), v.reportedFindings())
+	return slices.Concat(v.replicaFindings(), v.lostFindings(), v.stateFindings(), v.leaderFindings(), v.splitFindings(), v.topicFindings(),
+		v.programFindings(), v.tokenFindings(), v.ledgerFindings(), v.reportedFindings())
 }
 
 func groupCount(n int) string { return plural.Of(n, "group") }

@@ -150,7 +150,8 @@ func (p *trackedPartition) nextStep() string {
 		_, step := p.outage()
 		return step
 	case client.PartitionBelowMinimum:
-		return fmt.Sprintf(`%s; to write with less redundancy meanwhile, run "rivven-node topics update %s --min-in-sync %d"`,
+		return fmt.Sprintf(`%s; to write with less redundancy meanwhile, run "rivven-node topics update %s --min-in-sync %d", `+
+			`and then "--min-in-sync 0", so that the minimum rises again by itself`,
 			cmp.Or(p.remedy(p.Replicas), "add nodes that declare the topic"), p.Topic, max(1, len(p.serving())))
 	case client.PartitionMoveStuck:
 		if p.awaitsMending() {
