@@ -46,7 +46,7 @@ func TestCommandsKnowTheLogsOfTheConfiguration(t *testing.T) {
 		t.Errorf("the members are %+v; error %v", members, err)
 	}
 	o.sees("topics update orders --set log.records=false", 2, "fixed when a topic is created")
-	o.sees("backup save "+filepath.Join(p.dir, "backup"), 0, `only the metadata of 1 tracked topic, such as "orders"`)
+	o.sees("backup save -o json "+filepath.Join(p.dir, "backup"), 0, `"topic": "orders"`)
 	o.sees("deploy check", 0, "0 errors, 0 warnings")
 	next := &operator{t, topiclog.Topics("own", topiclog.Files("own")), o.server}
 	next.sees("deploy check", 0, "only if logs.topics is set")

@@ -74,8 +74,13 @@ func TestRetentionIsResumedForAllTopics(t *testing.T) {
 		t.Helper()
 		for name, settings := range want {
 			topic, err := shop.Admin.Topic(t.Context(), name)
-			if err != nil || fmt.Sprint(topic.Settings) != "map["+settings+"]" {
-				t.Errorf("%s is %+v, want the settings %q: %v", name, topic, settings, err)
+			if err != nil {
+				t.Fatal(err)
+			}
+			delete(topic.Settings, "log.records")
+			delete(topic.Settings, "log.key_hash")
+			if fmt.Sprint(topic.Settings) != "map["+settings+"]" {
+				t.Errorf("%s has the settings %v, want %q", name, topic.Settings, settings)
 			}
 		}
 	}

@@ -56,6 +56,9 @@ func TestUpgradeByTheChangelog(t *testing.T) {
 	u.command(first, "topics", "update", "orders-clicks", "--set", "log.backup=false")
 	u.command(first, "backup", "save", "before-upgrade.backup")
 	u.programs = ours
+	if out, err := u.try(first, "backup", "save", "without-events.backup"); err == nil || !strings.Contains(string(out), "lacks the events") {
+		t.Errorf("the new command has saved an old node's backup without events: %v\n%s", err, out)
+	}
 	u.widenTokens()
 	for _, m := range u.members {
 		calls.expectClosedConnections()

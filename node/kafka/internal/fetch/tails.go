@@ -103,7 +103,8 @@ func (ts *Tails) ensure(s *slot, start uint64, by *wire.Call) bool {
 		return false
 	}
 	ctx, cancel := context.WithCancel(ts.ctx)
-	t := &tail{key: s.key, offset: s.offset, wantsAll: s.wantsAll, start: start, confirmedAt: s.confirmedAt, user: by.User(), cancel: cancel, waiters: map[*fetchRequest]struct{}{}}
+	t := &tail{key: s.key, offset: s.offset, wantsAll: s.wantsAll, start: start, confirmedAt: s.confirmedAt,
+		user: by.User(), cancel: cancel, waiters: map[*fetchRequest]struct{}{}}
 	ts.byKey[s.key] = append(ts.byKey[s.key], t)
 	ts.count++
 	go ts.run(ctx, t, s.pageQuery)
