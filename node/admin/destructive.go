@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"strings"
 
@@ -13,14 +14,27 @@ import (
 // targetWildcards are the parts of a path that a line in the log names. Keys are not among them.
 var targetWildcards = []string{"name", "partition", "index", "consumer", "group", "node"}
 
-// harmlessKey is the key of a *bool in the context of a request whose route may destroy something.
-type harmlessKey struct{}
+// remarks are what a handler adds to the line for its request.
+type remarks struct {
+	isHarmless bool
+	detail     string
+}
 
-// noteHarmless says that a request to such a route destroys nothing, for example because it is a dry run.
-func noteHarmless(r *http.Request) {
-	if isHarmless, ok := r.Context().Value(harmlessKey{}).(*bool); ok {
-		*isHarmless = true
+type remarksKey struct{}
+
+func remarksOn(r *http.Request) *remarks {
+	if m, ok := r.Context().Value(remarksKey{}).(*remarks); ok {
+		return m
 	}
+	return &remarks{}
+}
+
+// noteHarmless says that a request to a destructive route destroys nothing, for example because it is a dry run.
+func noteHarmless(r *http.Request) { remarksOn(r).isHarmless = true }
+
+// noteDetail says what a request does, where its path doesn't tell. The text must contain no key.
+func noteDetail(r *http.Request, format string, args ...any) {
+	remarksOn(r).detail = fmt.Sprintf(format, args...)
 }
 
 // logged serves a route that may destroy something, and then says in the log who has asked for it.
@@ -33,10 +47,11 @@ func (s *Server) logged(in route) func(http.ResponseWriter, *http.Request) error
 			}
 		}
 		line := destructive.Line{Operation: in.Route, Target: strings.Join(target, "/"), By: s.senderOf(r), Client: r.RemoteAddr}
-		isHarmless := false
-		ctx := context.WithValue(destructive.LoggedByServer(r.Context()), harmlessKey{}, &isHarmless)
+		var noted remarks
+		ctx := context.WithValue(destructive.LoggedByServer(r.Context()), remarksKey{}, &noted)
 		err := in.serve(w, r.WithContext(ctx))
-		if !isHarmless {
+		if !noted.isHarmless {
+			line.Detail = noted.detail
 			line.Result = resultOf(err)
 			line.Write(s.log)
 		}

@@ -51,3 +51,21 @@ func TestDestructiveRoutesAreLoggedWithoutKeys(t *testing.T) {
 		}
 	}
 }
+
+func TestTheLineSaysWhatThePathDoesNot(t *testing.T) {
+	core, logged := observer.New(zap.InfoLevel)
+	w := newWorld(t, func(c *admin.Config) { c.Log = zap.New(core) })
+	for want, r := range map[string]request{
+		`id="billing-7"`:      {method: "POST", path: "/v1/ledger/abort?id=billing-7"},
+		"discard=true":        {method: "POST", path: "/v1/ledger/losses/orders", body: `{"discard":true}`},
+		`"accept_types":true`: {method: "PATCH", path: "/v1/kinds/cart", body: `{"accept_types":true}`},
+		"accept_loss":         {method: "POST", path: "/v1/topics/t/partitions/0/leader", body: `{"accept_loss":true}`},
+	} {
+		r.do(t, w.url)
+		lines := logged.FilterMessage("destructive operation").All()
+		if len(lines) != 1 || !strings.Contains(fmt.Sprint(lines[0].ContextMap()["detail"]), want) {
+			t.Errorf("%s has logged %v, want the detail %s", r.path, lines, want)
+		}
+		logged.TakeAll()
+	}
+}

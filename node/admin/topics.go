@@ -226,6 +226,7 @@ func (s topicHandlers) elect(_ http.ResponseWriter, r *http.Request, decode func
 	if err := decode(&in); err != nil {
 		return nil, err
 	}
+	noteDetail(r, "accept_loss")
 	if !in.AcceptLoss {
 		noteHarmless(r)
 	}

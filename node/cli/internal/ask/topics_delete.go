@@ -39,7 +39,11 @@ can't be deleted.`,
 			isRead = a.readersOf(ctx, c, name).report(func(consumer *client.Consumer) uint64 { return consumer.Lag })
 		}
 		if *dryRun {
-			return a.PrintLine(map[string]string{"would_delete": name}, "topic "+name+" would be deleted")
+			text := "topic " + name + " would be deleted"
+			if !isRead && !*acceptsLoss {
+				text += ", but only with --accept-loss"
+			}
+			return a.PrintLine(map[string]string{"would_delete": name}, text)
 		}
 		if !isRead && !*acceptsLoss {
 			return errUnread(name)
