@@ -13,7 +13,7 @@ import (
 //
 // A subscriber gets a message at most once, and those of one publisher in their order. Each node
 // with subscribers is sent one copy. A message is lost if a connection breaks, if 16 MiB wait for a
-// node, or if a subscriber's mailbox has 10,000 messages or 64 MiB.
+// node, or if a subscriber's mailbox has 10,000 messages or 64 MiB. It is then a [DeadLetter].
 //
 // A subject has 1 to 256 bytes of UTF-8, and no wildcards. Errors: [ErrInvalid], [ErrTooLarge] above
 // 1 MiB, [ErrBusy] while 16 MiB wait on this node, and [ErrUnavailable] if the node doesn't run.

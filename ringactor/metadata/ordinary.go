@@ -34,7 +34,7 @@ func (s *transition) issueToken(c *IssueToken) (proto.Message, error) {
 	if err := s.beginEpoch(c.Epoch); err != nil {
 		return nil, err
 	}
-	issued := &TokenIssued{Token: s.nextToken(), Predecessors: s.predecessors(k, p)}
+	issued := &TokenIssued{Token: s.nextToken(), Predecessors: s.predecessors(k, forgetAbsent(s, k, p))}
 	if k.Type == KindPerPartition || len(issued.Predecessors) > 0 || p.Resizable {
 		issued.Partitions = k.Partitions
 	}
@@ -73,7 +73,7 @@ func (s *transition) recordOwner(c *RecordOwner) (proto.Message, error) {
 		return nil, err
 	case !k.Type.IsOrdinary(), k.Type != KindPerPartition && !c.concernsHandovers():
 		return nil, refuse(ReasonInvalid, "the partitions of kind %q have no owners", k.Name)
-	case c.Token < old.OwnerToken, c.Token == old.OwnerToken && !c.concernsHandovers():
+	case isOutdated(c, old):
 		return &Noop{}, nil
 	}
 	p := proto.CloneOf(old)

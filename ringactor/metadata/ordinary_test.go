@@ -109,6 +109,21 @@ func TestHandoverIsRecordedUntilTheSuccessorHasInherited(t *testing.T) {
 	}
 }
 
+// A leader that isn't told of a dead predecessor handles newer messages at once.
+func TestPredecessorThatWasLeftOutIsNeverAskedAgain(t *testing.T) {
+	w, _ := resized(t) // partition 2 inherits from node 2, and node 1 hands partition 3 over
+	for index, node := range map[uint32]uint64{2: 2, 3: 1} {
+		generation := w.state.Node(node).Generation
+		w.must(&UpdateNode{NodeId: node, Generation: generation, State: NodeDead.Enum()})
+		w.must(&IssueToken{Group: groupOf(w, index), Epoch: NewEpoch("cluster", time.Unix(1, 0))})
+		w.must(&UpdateNode{NodeId: node, Generation: generation, State: NodeAlive.Enum()})
+		w.must(&RecordOwner{Group: groupOf(w, 3), NodeId: 1, Token: 10, Resizable: true, HandsOver: true}) // a late copy
+		if got := predecessorsOf(w, index); got != nil {
+			t.Errorf("partition %d has the predecessors %v", index, got)
+		}
+	}
+}
+
 // resized has a kind that has grown from two partitions to four, and whose new partition 3 is handed over.
 func resized(t testing.TB) (w *world, oldGroups []string) {
 	t.Helper()

@@ -44,8 +44,11 @@ type process struct {
 func (p *process) SendUserMessage(pid *actor.PID, message any) {
 	header, content, sender := actor.UnwrapEnvelope(message)
 	switch content.(type) {
-	case *actor.PoisonPill, *actor.DeadLetterResponse:
-		return // a key can't be stopped, and its handler gets only messages of the application
+	case *actor.DeadLetterResponse:
+		return // a key's handler gets only messages of the application
+	case *actor.PoisonPill:
+		p.refuseStop(pid, content, sender)
+		return
 	case *actor.Touch:
 		if sender != nil {
 			p.system.Root.Send(sender, &actor.Touched{Who: PID(p.kind, pid.Id)})
@@ -94,5 +97,14 @@ func (p *process) SendSystemMessage(pid *actor.PID, message any) {
 	}
 }
 
-// Stop does nothing.
-func (p *process) Stop(*actor.PID) {}
+// Stop reports a mistake, as for a PoisonPill.
+func (p *process) Stop(pid *actor.PID) { p.refuseStop(pid, &actor.Stop{}, nil) }
+
+func (p *process) refuseStop(pid *actor.PID, message any, sender *actor.PID) {
+	failure := failed(partition.CodeInvalid, "a key can't be stopped: send its actor a message on which it stops itself")
+	if sender != nil {
+		p.system.Root.Send(sender, failure)
+	} else {
+		deadletters.Publish(p.system, p.kind, pid.Id, message, failure)
+	}
+}

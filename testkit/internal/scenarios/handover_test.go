@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/node"
@@ -40,10 +41,12 @@ type meters struct {
 }
 
 type meterRun struct {
-	id      ringactor.Identity
-	system  *actor.ActorSystem
-	reason  ringactor.StopReason
-	stopped bool
+	id     ringactor.Identity
+	system *actor.ActorSystem
+	reason ringactor.StopReason
+	self   *actor.PID
+
+	isStopping, stopped bool
 }
 
 func (m *meters) produce() actor.Actor {
@@ -55,12 +58,15 @@ func (m *meters) produce() actor.Actor {
 		switch message := ctx.Message().(type) {
 		case *actor.Started:
 			run.id, run.system = ringactor.IdentityOf(ctx), ctx.ActorSystem()
+			run.self = ctx.Self()
 			m.runs = append(m.runs, run)
 		case *actor.Stopping:
 			run.reason = ringactor.StopReasonOf(ctx)
+			run.isStopping = true
+			save := sleep(m.toStop)
 			ringactor.Await(ctx, func(ctx context.Context, n ringactor.Node) error {
 				defer func() { run.stopped = true }()
-				return sleep(m.toStop)(ctx, n)
+				return save(ctx, n)
 			}, nil)
 		case *wrapperspb.StringValue:
 			var key string
@@ -323,11 +329,7 @@ func TestScenarioHandoverSurvivesALateQuestion(t *testing.T) {
 		m.requireAll(10 * time.Second)
 		for _, to := range append(w.NodesWithout(first, m.ownerOf("a")), first) { // only the last has heard it before
 			armed = true
-			for _, r := range w.View().Table().KindPartition("meter", 0).GetReplicas() {
-				if r.GetNodeId() == to.NodeID() {
-					askPartition(w, "meter", 0, &consensus.TransferLeadership{ToReplica: r.GetReplica()})
-				}
-			}
+			m.moveTo(to)
 			w.RunFor(time.Second)
 			w.Require("the new leader serves", m.ownerOf("a") == to, "node %d doesn't", to.ID())
 		}
@@ -353,14 +355,100 @@ func TestScenarioHandoverOutlastsAnElection(t *testing.T) {
 				others[0].Crash(testkit.KeepPageCache)
 			}
 		})
-		for _, r := range w.View().Table().KindPartition("meter", 0).GetReplicas() {
-			if r.GetNodeId() == others[1].NodeID() {
-				askPartition(w, "meter", 0, &consensus.TransferLeadership{ToReplica: r.GetReplica()})
-			}
-		}
+		m.moveTo(others[1])
 		m.requireAll(time.Minute)
 		w.Require("the partition has moved", killed && m.owners["a"].system == others[1].System(), "killed: %v", killed)
 		others[0].Restart()
+	})
+}
+
+// moveTo transfers the only partition to a node.
+func (m *meters) moveTo(to *testkit.Node) {
+	for _, r := range m.w.View().Table().KindPartition("meter", 0).GetReplicas() {
+		if r.GetNodeId() == to.NodeID() {
+			askPartition(m.w, "meter", 0, &consensus.TransferLeadership{ToReplica: r.GetReplica()})
+		}
+	}
+}
+
+// The owner is frozen just before its note of the handover leaves, so the next leader doesn't hear of its backlog. After
+// the note has arrived, that leader is replaced too: by the third node, or by the first owner.
+func TestScenarioHandoverThatIsAnnouncedTooLate(t *testing.T) {
+	for name, returns := range map[string]bool{"third node": false, "first owner": true} {
+		t.Run(name, func(t *testing.T) {
+			eachMeterKind(t, 3, nil, func(w *testkit.World, m *meters) {
+				owner := m.ownerOf("a")
+				others := w.NodesWithout(owner)
+				lead(w, others[0])
+				m.mayOverlap = true
+				m.tell(others[0], "a", 3000)
+				w.RunFor(time.Second)
+				frozen, backlog := false, m.sent["a"]
+				w.On(testkit.Match{Message: (*consensus.Propose)(nil), Node: owner.ID(), Actor: metaActor}, func(testkit.Event) {
+					if !frozen {
+						frozen = true
+						owner.Pause(4500 * time.Millisecond)
+					}
+				})
+				owner.Request(m.group(), &consensus.TransferLeadership{}, time.Second, func(any, error) {})
+				w.RunFor(time.Second)
+				m.tell(others[0], "a", 10)
+				w.RunFor(6 * time.Second)
+				isNewer := func(number int64) bool { return number > backlog }
+				w.Require("newer messages are handled", frozen && slices.ContainsFunc(m.handled["a"], isNewer), "none is")
+
+				m.handled["a"] = nil
+				m.tell(others[0], "a", 1)
+				w.RunFor(time.Second)
+				second := m.owners["a"]
+				next := others[slices.IndexFunc(others, func(n *testkit.Node) bool { return n.System() != second.system })]
+				if returns {
+					next = owner
+				}
+				m.moveTo(next)
+				m.tell(others[0], "a", 1)
+				w.RunFor(40 * time.Second)
+				got := m.handled["a"]
+				w.Require("handover: messages keep their order", slices.IsSorted(got), "%v", got[:min(len(got), 5)])
+				w.Require("the partition has moved again", len(got) == 2 && m.owners["a"] != second, "%v", got)
+				w.Require("handover: what is dropped is a dead letter", len(m.letters) > 2000, "%d are", len(m.letters))
+			})
+		})
+	}
+}
+
+func (m *meters) group() string {
+	table := m.w.View().Table()
+	return actors.RaftName(table.Kind("meter").Group(table.KindPartition("meter", 0)).Name())
+}
+
+// An actor hangs in Stopping, but its partition stays where it is.
+func TestScenarioStopTimeoutHoldsWithoutAMove(t *testing.T) {
+	script := func(stop func(*testkit.World, *meterRun)) func(*testkit.World, *meters) {
+		return func(w *testkit.World, m *meters) {
+			owner := m.ownerOf("a")
+			first := m.owners["a"]
+			m.toStop, m.mayOverlap = time.Hour, true
+			stop(w, first)
+			w.Require("the actor begins to stop", w.RunUntil(func() bool { return first.isStopping }, time.Minute), "it doesn't")
+			m.toStop = 0
+			w.RunFor(10 * time.Millisecond)
+			m.tell(owner, "a", 10)
+			w.RunFor(time.Second)
+			w.Require("the actor has its time to stop", m.owners["a"] == first, "%+v runs", m.owners["a"].id)
+			m.requireAll(5 * time.Second)
+			next := m.owners["a"]
+			w.Require("the actor that is left behind is fenced", next.id.Token > first.id.Token, "%+v after %+v", next.id, first.id)
+		}
+	}
+	t.Run("idle", func(t *testing.T) {
+		kind := func(p *actor.Props) ringactor.Kind {
+			return meterKinds[1].make(p).With(ringactor.IdleTimeout(10 * time.Second))
+		}
+		playMeters(t, 3, kind, script(func(*testkit.World, *meterRun) {}))
+	})
+	t.Run("stopped by the app", func(t *testing.T) {
+		eachMeterKind(t, 3, nil, script(func(_ *testkit.World, run *meterRun) { run.system.Root.Stop(run.self) }))
 	})
 }
 
@@ -382,6 +470,8 @@ func TestScenarioMistakesGiveDeadLetters(t *testing.T) {
 			if _, ok := ctx.Message().(*actor.Started); ok {
 				ctx.Send(m.kind.PID("a"), "no protobuf")
 				ctx.Watch(m.kind.PID("a"))
+				ctx.Poison(m.kind.PID("a"))
+				ctx.Stop(m.kind.PID("a"))
 				ctx.Send(m.kind.PID(ringactor.PartitionKey(1)), wrapperspb.Int64(1))
 				ctx.Send(m.kind.PID("a"), large)
 				ctx.Send(ringactor.Kind{Name: "missing"}.PID("a"), wrapperspb.Int64(1))
@@ -390,7 +480,7 @@ func TestScenarioMistakesGiveDeadLetters(t *testing.T) {
 			w.Require("a key never ends", !isTerminated, "it has")
 		})
 		w.RunFor(time.Second)
-		want := []error{ringactor.ErrInvalid, ringactor.ErrInvalid, ringactor.ErrInvalid, ringactor.ErrTooLarge, ringactor.ErrNotFound}
+		want := append(slices.Repeat([]error{ringactor.ErrInvalid}, 5), ringactor.ErrTooLarge, ringactor.ErrNotFound)
 		ok := slices.EqualFunc(m.letters, want, func(letter *ringactor.DeadLetter, err error) bool { return errors.Is(letter.Err, err) })
 		w.Require("each mistake is a dead letter", ok, "%d of %d", len(m.letters), len(want))
 	})

@@ -147,6 +147,7 @@ func TestScenarioPublishIsBounded(t *testing.T) {
 	play(t, testkit.Scenario{}, func(w *testkit.World) {
 		formed(w)
 		from := w.Node(1)
+		letters := lettersOn(from)
 		slow, quick := listen(w, from, "small"), listen(w, from, "small")
 		process, _ := from.System().ProcessRegistry.Get(slow.pid)
 		process.SendSystemMessage(slow.pid, &actor.SuspendMailbox{})
@@ -160,6 +161,7 @@ func TestScenarioPublishIsBounded(t *testing.T) {
 		w.RunFor(time.Second)
 		w.Require("pubsub: a slow subscriber loses only its own", len(slow.numbers["small"]) == 10_000 && len(quick.numbers["small"]) == 10_500,
 			"%d and %d", len(slow.numbers["small"]), len(quick.numbers["small"]))
+		letters.require(w, "small", ringactor.ErrBusy, 500)
 
 		far, large := listen(w, w.Node(2), "large"), wrapperspb.Bytes(make([]byte, 1<<20-200))
 		release := w.Net().Hold(2, 1)
@@ -175,5 +177,64 @@ func TestScenarioPublishIsBounded(t *testing.T) {
 		release()
 		w.RunFor(3 * time.Second)
 		w.Require("pubsub: buffers are bounded", slices.Equal(accepted, []int{16, 16}) && far.others > 16 && far.others <= 18, "%v were accepted, %d arrived", accepted, far.others)
+		letters.require(w, "large", ringactor.ErrBusy, 32-far.others)
 	})
+}
+
+// deadLetters has what a node has published on its event stream.
+type deadLetters struct {
+	all    []*ringactor.DeadLetter
+	events int
+}
+
+func lettersOn(n *testkit.Node) *deadLetters {
+	letters := &deadLetters{}
+	n.System().EventStream.Subscribe(func(event any) {
+		switch event := event.(type) {
+		case *ringactor.DeadLetter:
+			letters.all = append(letters.all, event)
+		case *actor.DeadLetterEvent:
+			letters.events++
+		}
+	})
+	return letters
+}
+
+func (d *deadLetters) require(w *testkit.World, subject string, why error, want int) {
+	count := 0
+	for _, letter := range d.all {
+		if letter.Subject == subject && errors.Is(letter.Err, why) && letter.Message != nil {
+			count++
+		}
+	}
+	w.Require("pubsub: what is dropped is a dead letter", count == want, "%d of %d to %s with %v", count, want, subject, why)
+	w.Require("protoactor's subscribers see them too", d.events == len(d.all), "%d of %d", d.events, len(d.all))
+}
+
+// The first message is on its way to a node that has failed, and nine wait behind it when one of the two nodes is gone.
+func TestScenarioPublishReportsWhatWaitsForANode(t *testing.T) {
+	for name, stops := range map[string]bool{"the subscriber's node dies": false, "the publisher's node stops": true} {
+		t.Run(name, func(t *testing.T) {
+			play(t, testkit.Scenario{}, func(w *testkit.World) {
+				formed(w)
+				from, to := w.Node(1), w.Node(2)
+				lead(w, w.Node(3))
+				listen(w, to, "a")
+				letters := lettersOn(from)
+				to.Pause(30 * time.Second)
+				for i := range int64(10) {
+					publish(w, from, "a", i)
+				}
+				if stops {
+					w.RunFor(10 * time.Millisecond)
+					from.System().Root.Stop(from.System().NewLocalPID(actors.NameNode))
+				}
+				w.RunFor(20 * time.Second)
+				w.Require("pubsub: what is dropped is a dead letter", len(letters.all) == 10, "%d of 10 are", len(letters.all))
+				isUnknown := func(l *ringactor.DeadLetter) bool { return errors.Is(l.Err, ringactor.ErrUnknownOutcome) }
+				w.Require("the first may have arrived", slices.ContainsFunc(letters.all, isUnknown), "%+v", letters.all)
+				from.Restart()
+			})
+		})
+	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/deadletters"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
 
@@ -32,6 +33,7 @@ const (
 type broker struct {
 	bus              *Bus
 	node, generation uint64
+	system           *actor.ActorSystem
 	env              actors.Env
 	metrics          instruments
 
@@ -109,6 +111,11 @@ func (b *broker) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *actor.Started:
 		b.start(ctx)
+	case *actor.Stopping:
+		for _, p := range b.sorted {
+			b.dropUnconfirmed(p)
+			b.dropQueued(p, "this node stops")
+		}
 	case *actor.Terminated:
 		b.onSubscriberStopped(ctx, m.Who)
 	case *watchAgain:
@@ -133,6 +140,7 @@ func (b *broker) Receive(ctx actor.Context) {
 func (b *broker) start(ctx actor.Context) {
 	sys := actors.Of(ctx)
 	b.env, b.metrics = sys.Env(), newInstruments(sys.Metrics())
+	b.system = ctx.ActorSystem()
 	nodeview.FollowMembers(ctx, sys.NewLocalPID(actors.NameSwim))
 	// If the actor has restarted, its watches, timers and open requests are gone, so set them up again.
 	for _, id := range slices.Sorted(maps.Keys(b.subscribers)) {
@@ -140,7 +148,8 @@ func (b *broker) start(ctx actor.Context) {
 	}
 	b.confirmAlarm.Stop()
 	for _, p := range b.sorted {
-		p.syncing, p.sending = false, false
+		p.syncing = false
+		b.dropUnconfirmed(p)
 		b.sync(ctx, p)
 		b.sendQueued(ctx, p)
 	}
@@ -299,12 +308,15 @@ func (b *broker) deliver(ctx actor.Context, p *Publication) {
 	message, err := protocol.Unpack(p.GetMessage())
 	if err != nil {
 		b.metrics.undecoded.Add(1)
+		drop(b.system, failed(partition.CodeInvalid, "the subscribers' node can't decode the message: %v", err), p)
 		return
 	}
 	var delivered uint64
 	for _, s := range of.all {
 		if !s.admit(p.bytes()) {
 			b.metrics.slowSubscriber.Add(1)
+			why := failed(partition.CodeBusy, "the mailbox of the subscriber %s is full", s.pid.GetId())
+			deadletters.PublishOfSubject(b.system, p.GetSubject(), s.pid, p.GetMessage(), why)
 			continue
 		}
 		delivered++

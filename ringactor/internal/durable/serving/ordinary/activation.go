@@ -108,6 +108,8 @@ type activation struct {
 	stopSent bool
 	context  *activationContext
 	toReplay int // how many stashed messages the actor has yet to get since its restart
+	// stopTimer runs from Stopping until the actor and its work have ended.
+	stopTimer actors.Timer
 
 	// fault says why the actor has ended, and is empty after a regular end. The actor of a singleton function sets it
 	// itself before it stops.
@@ -308,6 +310,7 @@ func (c *activationContext) lifecycle(next actor.ReceiverFunc) actor.ReceiverFun
 			c.of.ready.Store(false)
 			c.of.ending.Store(true)
 			c.of.forgetAwaits()
+			c.of.limitStop(envelope.Message)
 			if _, isLast := envelope.Message.(*actor.Stopped); isLast {
 				defer c.dropStash()
 			}

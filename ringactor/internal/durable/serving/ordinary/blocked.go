@@ -16,6 +16,37 @@ import (
 // server looks each renewInterval, so that a message costs no reading of the clock.
 const blockedAfter = 10 * time.Second
 
+// stopOverdue is the timer that ends an actor's stop timeout.
+type stopOverdue struct{ of *activation }
+
+// limitStop runs in the actor's turn, because only there is every stop seen, also one that the app has asked for.
+func (a *activation) limitStop(message any) {
+	switch message.(type) {
+	case *actor.Stopping:
+		a.stopTimer = a.env.After(a.stopTimeout, a.answers.server, &stopOverdue{a})
+	case *actor.Stopped:
+		if a.stopTimer != nil && a.working.Load() == 0 {
+			a.stopTimer.Stop()
+		}
+	}
+}
+
+// onStopOverdue leaves an actor behind whose partition stays here. A departure has a timer of its own.
+func (s *server) onStopOverdue(ctx actor.Context, a *activation) {
+	k := s.keys[a.identity.Key]
+	if k == nil || k.activation != a || a.leftBehind || s.departure != nil {
+		return
+	}
+	if !a.stopping { // it has stopped itself, and leaveBehind must not make that look like the server's wish
+		a.failed = true
+	}
+	s.leaveBehind(ctx, a)
+	// The actor may still write, so the next one needs a higher token. Each run of a singleton gets one anyway.
+	if !s.host.singleton && s.serving && s.attempt == nil && a.identity.Token == s.token {
+		s.getToken(ctx, 0)
+	}
+}
+
 // leaveBehind treats an actor that doesn't stop as if it had. A goroutine can't be ended from outside, and protoactor
 // stops a parent only after its children, so the node could otherwise never stop.
 func (s *server) leaveBehind(ctx actor.Context, a *activation) {

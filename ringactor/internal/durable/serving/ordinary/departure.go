@@ -16,6 +16,7 @@ import (
 //	this server                metadata                  successor
 //	  closes the streams
 //	  RecordOwner{HandsOver} ->   notes this node
+//	  confirms that it leads
 //	  transfers the leadership ------------------------->  IssueToken names this node
 //	  <--------------------------------------------------  Inherit; new messages to busy keys wait
 //	  Inherited: messages, busy keys ------------------->  puts them first, and starts the actors of the other keys
@@ -222,7 +223,7 @@ func (s *server) resume(ctx actor.Context, isOwnPredecessor bool) {
 			a.stop(ctx.ActorSystem())
 		}
 	}
-	if isOwnPredecessor || d.term == s.term {
+	if isOwnPredecessor && d.announcement == announced || d.term == s.term {
 		s.dropUnconfirmed()
 		s.departure = nil
 		return

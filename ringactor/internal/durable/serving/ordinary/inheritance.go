@@ -136,12 +136,13 @@ func (s *server) acceptInherited(ctx actor.Context, messages []*protocol.Waiting
 			s.answers.add(m)
 			m.key.requests++
 		}
+		if _, isListed := byKey[m.key]; !isListed { // also if the message is dropped, or the key would never be forgotten
+			keys = append(keys, m.key)
+			byKey[m.key] = nil
+		}
 		if s.host.bytes.Load() > 2*maxHostBytes {
 			s.drop(m, busy("%d MiB of messages wait for the actors of kind %q on node %d", 2*maxHostBytes>>20, s.id.Kind, s.node))
 			continue
-		}
-		if byKey[m.key] == nil {
-			keys = append(keys, m.key)
 		}
 		byKey[m.key] = append(byKey[m.key], m)
 	}

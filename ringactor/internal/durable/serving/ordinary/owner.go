@@ -72,17 +72,28 @@ func (s *server) mayAnnounce() bool {
 
 // announce tells the metadata that the partition's next leader must ask this server before it starts actors. It repeats
 // its command until the given time, because the metadata may be electing a leader.
+//
+// The note counts only if this server still leads after it was applied, because only then do all later leaders see it.
+// Say this node is frozen before its command leaves. The next leader finds no note and handles newer messages. When the
+// command arrives at last, the leader after that one would ask for the older messages.
 func (s *server) announce(ctx actor.Context, d *departure, until time.Duration) {
 	d.announcement = announcing
 	command := s.ownerRecord(d.token)
 	command.HandsOver = true
-	actors.Ask(ctx, s.metadata(ctx), consensus.NewPropose(command), until-s.env.Boot(), func(res any, err error) {
-		if _, err := consensus.Reply[*consensus.Proposed](res, err); err == nil && d == s.departure {
+	finish := func(err error) {
+		if err == nil && d == s.departure && d.term == s.term {
 			s.handOver(d)
 			s.advance(ctx)
 		} else {
 			s.env.After(announcePause, ctx.Self(), &announceDue{d, until})
 		}
+	}
+	actors.Ask(ctx, s.metadata(ctx), consensus.NewPropose(command), until-s.env.Boot(), func(res any, err error) {
+		if _, err := consensus.Reply[*consensus.Proposed](res, err); err != nil {
+			finish(err)
+			return
+		}
+		s.confirmLeadership(ctx, max(until-s.env.Boot(), announcePause), finish)
 	})
 }
 
@@ -93,7 +104,8 @@ func (s *server) onAnnounceDue(ctx actor.Context, m *announceDue) {
 		s.announce(ctx, d, m.until)
 	default:
 		d.announcement = announceFailed
-		if !s.host.singleton { // the transfer doesn't wait for actors by key, and now their successors won't either
+		// The transfer doesn't wait for actors by key, an election waits for nobody, and now the successors won't either.
+		if !s.host.singleton || d.term != s.term {
 			s.setStopReason(StopReplaced)
 		}
 	}

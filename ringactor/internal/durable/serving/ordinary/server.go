@@ -162,6 +162,8 @@ func (s *server) Receive(ctx actor.Context) {
 		s.endGrace(ctx, m.of)
 	case *stopTimedOut:
 		s.endStopTime(ctx, m.of)
+	case *stopOverdue:
+		s.onStopOverdue(ctx, m.of)
 	case *departureDue:
 		s.departureAlarm.Stop()
 	case *predecessor:

@@ -43,6 +43,7 @@ func (s *server) onInherit(ctx actor.Context, m *protocol.Inherit) {
 	default:
 		if m.GetToken() > s.askedWith[m.GetPartition()] {
 			s.askedWith[m.GetPartition()] = m.GetToken()
+			s.dropIfOvertaken(m)
 			s.onNewSuccessor(ctx)
 		}
 		if s.departure != nil {
@@ -50,6 +51,16 @@ func (s *server) onInherit(ctx actor.Context, m *protocol.Inherit) {
 		}
 	}
 	actors.Send(actors.Default, ctx, ctx.Sender(), answer)
+}
+
+// dropIfOvertaken keeps the messages from a successor that may have found a late note: see [server.announce]. The
+// successors of a resize need no note, because each leader of a resizable kind records itself before it starts actors.
+func (s *server) dropIfOvertaken(m *protocol.Inherit) {
+	d := s.departure
+	isResize := s.host.isResizable() && m.GetPartitions() != s.partitions
+	if d != nil && (d.announcement == announcing || d.announcement == announceFailed) && !isResize {
+		s.dropAll("another node may have led the partition meanwhile")
+	}
 }
 
 // onNewSuccessor ends the service, because this node may not have heard of the election or the resize yet. A token that

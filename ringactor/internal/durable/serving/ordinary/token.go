@@ -67,20 +67,31 @@ func (s *server) metadata(ctx actor.Context) *actor.PID {
 	return cmp.Or(s.host.meta, ctx.ActorSystem().NewLocalPID(actors.RaftName(actors.GroupMeta)))
 }
 
-// confirm accepts a new fencing token if this replica still leads. A follower would get a read index, too, so the
-// group's status must also show this replica as the leader of the same term.
+// confirm accepts a new fencing token if this replica still leads.
 func (s *server) confirm(ctx actor.Context, a *tokenAttempt, issued *metadata.TokenIssued, timeout time.Duration) {
+	s.confirmLeadership(ctx, timeout, func(err error) {
+		if err != nil {
+			s.retry(ctx, a, err)
+			return
+		}
+		s.claim(ctx, a, issued, timeout)
+	})
+}
+
+// confirmLeadership asks a quorum whether this replica still leads. A follower would get a read index, too, so the
+// group's status must also show this replica as the leader of the server's term.
+func (s *server) confirmLeadership(ctx actor.Context, timeout time.Duration, then func(error)) {
 	actors.Ask(ctx, s.group, &consensus.ReadIndex{}, timeout, func(res any, err error) {
 		if _, err := consensus.Reply[*consensus.ReadIndexed](res, err); err != nil {
-			s.retry(ctx, a, err)
+			then(err)
 			return
 		}
 		actors.Ask(ctx, s.group, &consensus.GetStatus{}, timeout, func(res any, err error) {
 			if status, _ := res.(*consensus.Status); status.GetRole() != consensus.RoleLeader || status.GetTerm() != s.term {
-				s.retry(ctx, a, cmp.Or(err, consensus.ErrNotLeader))
+				then(cmp.Or(err, consensus.ErrNotLeader))
 				return
 			}
-			s.claim(ctx, a, issued, timeout)
+			then(nil)
 		})
 	})
 }
