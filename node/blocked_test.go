@@ -12,11 +12,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/process/lifetime"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor"
@@ -118,6 +120,51 @@ func TestShutdownReturnsWhileAMachineBlocks(t *testing.T) {
 	}
 	close(release)
 	<-n.Done()
+}
+
+// The context has no deadline, so only the drain's own timeout can end the wait.
+func TestShutdownNamesTheActorsThatBlock(t *testing.T) {
+	t.Parallel()
+	type blocker func(ctx context.Context, entered func(), release <-chan struct{}) *node.Node
+	for name, start := range map[string]blocker{
+		actors.NameGroups: func(ctx context.Context, entered func(), release <-chan struct{}) *node.Node {
+			kind := ringactor.Machine("stuck", func() consensus.Machine { return blockedMachine{metadata.New(), entered, release} })
+			n := newFleet(t, 1).start(0, node.WithKinds(kind))
+			_, _ = ringactor.Apply[*wrapperspb.Int64Value](ctx, n, kind, "a", wrapperspb.Int64(1))
+			return n
+		},
+		lifetime.Name: func(_ context.Context, entered func(), release <-chan struct{}) *node.Node { // it stops last
+			n := newFleet(t, 1).start(0)
+			_, _ = lifetime.Of(n.System()).Spawn("stuck", func() actor.Actor {
+				return actor.ReceiveFunc(func(actor.Context) {
+					entered()
+					<-release
+				})
+			})
+			return n
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			ctx, entered := context.WithTimeout(t.Context(), time.Minute)
+			defer entered()
+			release := make(chan struct{})
+			n := start(ctx, entered, release)
+			<-ctx.Done()
+			n.System().Root.Send(n.System().NewLocalPID(actors.NameNode), &node.Drain{Timeout: time.Second})
+			returned := make(chan error, 1)
+			go func() { returned <- n.Shutdown(context.Background()) }()
+			select {
+			case err := <-returned:
+				if !strings.Contains(fmt.Sprint(err), name) {
+					t.Errorf("got %v, want the name %s", err, name)
+				}
+			case <-time.After(time.Minute):
+				t.Error("Shutdown doesn't return")
+			}
+			close(release)
+			<-n.Done()
+		})
+	}
 }
 
 func TestABlockedBranchIsReportedWithItsStack(t *testing.T) {

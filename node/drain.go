@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -41,8 +42,8 @@ import (
 //  5. The partition manager, the membership, bootstrap and all Raft groups stop, including an app's own.
 //  6. The remote sends what is queued and closes its connections. Then the storage closes.
 //
-// Each step has a time limit, after which the next one starts. [Node.Shutdown] sends Drain and waits. Actors must not block, so they
-// send it themselves.
+// Each step has a time limit, after which the next one starts. Only the storage stays open for as long as one of the
+// node's actors blocks. [Node.Shutdown] sends Drain and waits. Actors must not block, so they send it themselves.
 type Drain struct {
 	// Timeout is the time within which the node should have stopped. The default is 30 s, plus twice the longest
 	// [ringactor.StopTimeout] that a kind of the node has set. A node that has just taken a partition over waits for the
@@ -74,6 +75,9 @@ type attemptsCheck struct{}
 // flushCheck checks again whether producers have events without an outcome.
 type flushCheck struct{ until time.Duration }
 
+// stopOverdue ends the wait for the actors that must stop before the remote does.
+type stopOverdue struct{}
+
 // requestsDone reports that all running requests to the admin API are answered.
 type requestsDone struct{}
 
@@ -95,6 +99,7 @@ type drainer struct {
 	notTransferred int
 	transferErr    error
 	stopping       map[string]bool // actors that must stop before the remote does; nil unless stopActors has run
+	stopTimer      actors.Timer    // limits the wait for them
 }
 
 // transfersMax is the number of groups whose leadership is transferred at the same time.
@@ -324,7 +329,43 @@ func (d *drainer) stopActors(ctx actor.Context) {
 			ctx.Stop(d.root.pid(name))
 		}
 	}
+	d.stopTimer = actors.EnvOf(ctx).After(d.timeToStop(ctx), ctx.Self(), &stopOverdue{})
 	d.stopRemote(ctx)
+}
+
+// timeToStop returns how long to wait for actors that are told to stop now.
+func (d *drainer) timeToStop(ctx actor.Context) time.Duration {
+	return max(d.handOverUntil-actors.EnvOf(ctx).Boot(), stopGrace)
+}
+
+// onStopOverdue goes on without the actors that block, so that the other nodes at least see this one end.
+func (d *drainer) onStopOverdue(ctx actor.Context) {
+	if len(d.stopping) == 0 {
+		return
+	}
+	left := strings.Join(slices.Sorted(maps.Keys(d.stopping)), ", ")
+	d.root.log.Warn("some actors have not stopped in time", zap.String("actors", left))
+	d.root.node.addErr(fmt.Errorf("node %d has not waited for these actors, which didn't stop in time: %s",
+		d.root.node.cfg.ID, left))
+	clear(d.stopping)
+	d.stopRemote(ctx)
+}
+
+// onRootStopping tells [Node.Shutdown] how long the root actor's children may take.
+func (d *drainer) onRootStopping(ctx actor.Context) {
+	n := d.root.node
+	if n.system == nil || isClosed(n.stopping) {
+		return
+	}
+	var children []string
+	for _, child := range ctx.Children() {
+		children = append(children, child.GetId())
+	}
+	d.root.publish(func(f *nodeState) {
+		f.lastChildren = children
+		f.timeToStop = d.timeToStop(ctx)
+	})
+	close(n.stopping)
 }
 
 // stopRemote drains the remote after the last of these actors has stopped, and then stops the root actor.
@@ -333,5 +374,6 @@ func (d *drainer) stopRemote(ctx actor.Context) {
 		return
 	}
 	d.stopping = nil
+	d.stopTimer.Stop()
 	wiring.DrainAndStop(ctx)
 }

@@ -48,6 +48,8 @@ type Node struct {
 
 	plainLog *zap.Logger // the system's logger before the node began to keep its lines; nil if it doesn't
 
+	stopping chan struct{} // closed when the root actor begins to stop its children
+
 	reloaded  atomic.Pointer[Config] // the configuration since the last Reload; nil before
 	reloading sync.Mutex
 
@@ -71,6 +73,10 @@ type nodeState struct {
 	draining      bool
 	targetVoters  int      // of the autopilot; 0 without it
 	waitingFor    []string // why the node does not belong to a cluster yet
+
+	// lastChildren has the ids of the root actor's children when it began to stop, and timeToStop is how long they get.
+	lastChildren []string
+	timeToStop   time.Duration
 }
 
 // waitReason describes why the node does not belong to a cluster yet.
@@ -167,6 +173,7 @@ func newPlan(cfg Config, opts []Option) (*plan, error) {
 
 func (p *plan) newNode() *Node {
 	n := &Node{cfg: p.cfg, opts: p.opts, started: make(chan struct{}), ready: make(chan struct{}), done: make(chan struct{})}
+	n.stopping = make(chan struct{})
 	if n.opts.registry == nil {
 		own := prometheus.NewRegistry()
 		n.opts.registry, n.opts.gatherer = own, own
@@ -267,8 +274,8 @@ func isClosed(c <-chan struct{}) bool {
 
 // Shutdown drains the node ([Drain]) and stops it. The deadline of ctx is the timeout of the drain. If ctx ends first, the node stops without finishing the drain, and Shutdown returns
 // an error. It doesn't wait for a handler of a durable kind that blocks. If something else blocks,
-// such as a state machine or the disk, it returns five seconds after ctx has ended; [Node.Done]
-// then tells when the files are closed.
+// such as a state machine or the disk, it returns five seconds after ctx has ended, or a few seconds after the drain's
+// timeout. The error then names the actors that are left, and [Node.Done] tells when the files are closed.
 //
 // The drain flushes the node's producers of logs. If some of their events aren't acknowledged, the error has their number.
 func (n *Node) Shutdown(ctx context.Context) error {
@@ -279,17 +286,42 @@ func (n *Node) Shutdown(ctx context.Context) error {
 	select {
 	case <-n.done:
 		return n.Err()
+	case <-n.stopping:
 	case <-ctx.Done():
-		n.system.Root.Stop(n.system.NewLocalPID(actors.NameNode))
 	}
+	if ctx.Err() == nil {
+		overdue, cancel := context.WithTimeout(context.WithoutCancel(ctx), n.state.Load().timeToStop)
+		defer cancel()
+		select {
+		case <-n.done:
+			return n.Err()
+		case <-overdue.Done():
+			return n.blockedErr(overdue.Err())
+		case <-ctx.Done():
+		}
+	}
+	n.system.Root.Stop(n.system.NewLocalPID(actors.NameNode))
 	stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopGrace)
 	defer cancel()
 	select {
 	case <-n.done:
 		return errors.Join(fmt.Errorf("node %d stopped before it was drained: %w", n.cfg.ID, ctx.Err()), n.Err())
 	case <-stopping.Done():
-		return fmt.Errorf("node %d has not stopped and its files are open, because an actor blocks: %w", n.cfg.ID, ctx.Err())
+		return n.blockedErr(ctx.Err())
 	}
+}
+
+// blockedErr names the actors that keep the node from stopping. Each of them blocks, or has a descendant that does.
+func (n *Node) blockedErr(cause error) error {
+	left := slices.DeleteFunc(slices.Clone(n.state.Load().lastChildren), func(id string) bool {
+		_, runs := n.system.ProcessRegistry.GetLocal(id)
+		return !runs
+	})
+	if len(left) == 0 {
+		left = []string{actors.NameNode}
+	}
+	return errors.Join(fmt.Errorf("node %d has not stopped and its files are open, because an actor blocks (in %s): %w",
+		n.cfg.ID, strings.Join(left, ", "), cause), n.Err())
 }
 
 // stopGrace is how long Shutdown waits for the actors after its context has ended.

@@ -99,6 +99,8 @@ func (r *root) Receive(ctx actor.Context) {
 		r.crashes.tick(ctx, r.ownMember())
 	case *handOverCheck:
 		r.drainer.checkHandOver(ctx, m)
+	case *stopOverdue:
+		r.drainer.onStopOverdue(ctx)
 	case *ReadBackup:
 		ctx.Forward(r.pid(backup.Name))
 	case *Repair:
@@ -114,6 +116,7 @@ func (r *root) Receive(ctx actor.Context) {
 		delete(r.drainer.stopping, m.Who.GetId())
 		r.drainer.stopRemote(ctx)
 	case *actor.Stopping:
+		r.drainer.onRootStopping(ctx)
 		r.stopGroups(ctx)
 	case *actor.Stopped:
 		r.close()

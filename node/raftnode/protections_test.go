@@ -14,6 +14,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hupe1980/rivven-cluster/actors"
@@ -182,4 +183,46 @@ func TestWarnsBeforeStateBytesAreUsedUp(t *testing.T) {
 	if line := lines.await(t, "a budget is running out"); !strings.Contains(line, "of its budget of 2 MiB") || !strings.Contains(line, "StateBytes") {
 		t.Errorf("got %s", line)
 	}
+}
+
+// blocking is a state machine that doesn't return from Apply until it is released.
+type blocking struct {
+	counter
+	entered func()
+	release <-chan struct{}
+}
+
+func (b *blocking) Apply(e consensus.Entry) (proto.Message, error) {
+	b.entered()
+	<-b.release
+	return b.counter.Apply(e)
+}
+
+func TestShutdownWithoutADeadlineReturnsWhileTheMachineBlocks(t *testing.T) {
+	await.Long(t) // it waits for the timeout of 30 s
+	t.Parallel()
+	ctx, entered := context.WithTimeout(t.Context(), time.Minute)
+	defer entered()
+	release := make(chan struct{})
+	cfg := alone(t, certificate(t, 100*day, 1000*day))
+	cfg.Machine = func() consensus.Machine { return &blocking{entered: entered, release: release} }
+	n, err := Start(t.Context(), actor.NewActorSystem(), cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := n.Propose(ctx, wrapperspb.Int64(1)); ctx.Err() == nil {
+		t.Fatalf("the machine was not called: %v", err)
+	}
+	returned := make(chan error, 1)
+	go func() { returned <- n.Shutdown(context.Background()) }()
+	select {
+	case err := <-returned:
+		if !strings.Contains(fmt.Sprint(err), "an actor blocks") {
+			t.Errorf("got %v", err)
+		}
+	case <-time.After(time.Minute):
+		t.Error("Shutdown doesn't return")
+	}
+	close(release)
+	<-n.Done()
 }

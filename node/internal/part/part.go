@@ -220,10 +220,16 @@ func (n *Node) Stopped() bool {
 // Leave begins what Shutdown waits for.
 func (n *Node) Leave() { n.System.Root.Send(n.root, &leave{}) }
 
-// Shutdown lets the part leave and stops the node. If ctx ends first, it stops the node at once.
+// Shutdown lets the part leave and stops the node. If ctx ends first, it stops the node at once. Without a deadline
+// that happens after shutdownTimeout, so that an actor that blocks can't keep it from returning.
 func (n *Node) Shutdown(ctx context.Context) error {
 	if n.Stopped() {
 		return n.Err()
+	}
+	if _, hasDeadline := ctx.Deadline(); !hasDeadline {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, shutdownTimeout)
+		defer cancel()
 	}
 	n.Leave()
 	select {
@@ -239,3 +245,6 @@ func (n *Node) Shutdown(ctx context.Context) error {
 		return fmt.Errorf("node %d has not stopped, because an actor blocks: %w", n.Config.ID, ctx.Err())
 	}
 }
+
+// shutdownTimeout equals the default timeout of a whole node's drain.
+const shutdownTimeout = 30 * time.Second
