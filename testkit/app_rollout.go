@@ -4,14 +4,33 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
 const (
-	// stopGrace is how long a node may drain before it is killed, as in Kubernetes by default.
+	// stopGrace is how long a node may drain before it is killed, as in Kubernetes by default. See extraDrainOf.
 	stopGrace = 30 * time.Second
 	// rolloutPause lies between two nodes. It is long enough for an outage that has waited to begin.
 	rolloutPause = 200 * time.Millisecond
 )
+
+// extraDrainOf returns what kinds add to the default timeout of a drain, as [node.Drain] describes. The kit's own drains
+// get as much more. It is 0 without a [ringactor.StopTimeout], so the saved plans of such apps replay as they ran.
+func extraDrainOf(kinds []ringactor.Kind) (extra time.Duration) {
+	for _, k := range kinds {
+		extra = max(extra, 2*k.StopTimeout())
+	}
+	return extra
+}
+
+// awaitLongDrains lets the nodes stop whose actors may take long, because [World.Heal] would kill them.
+func (w *World) awaitLongDrains() {
+	isDraining := func(n *Node) bool { return n.Up() && n.leaving && n.extraDrain > 0 }
+	if i := slices.IndexFunc(w.nodes, isDraining); i >= 0 {
+		w.RunUntil(func() bool { return !slices.ContainsFunc(w.nodes, isDraining) }, stopGrace+w.nodes[i].extraDrain)
+	}
+}
 
 // The rounds end with the next version, because a rollback may rightly park the runs of that version, and refuse the
 // states that it has migrated.
@@ -62,7 +81,8 @@ func (r *appRollout) await() {
 	if len(r.steps) == 0 {
 		return
 	}
-	limit := time.Duration(len(r.steps)+1) * (stopGrace + recoversWithin)
+	extra := max(extraDrainOf(r.app.Kinds), extraDrainOf(r.app.Next))
+	limit := time.Duration(len(r.steps)+1) * (stopGrace + 2*extra + recoversWithin) // a step may wait for a fault's drain
 	isOver := w.RunUntil(func() bool { return len(r.steps) == 0 }, limit)
 	w.Require("the deployment ends", isOver || w.Stopped(), "%d restarts are left after %v", len(r.steps), limit)
 }
@@ -104,7 +124,7 @@ func (r *appRollout) proceed() {
 		r.app.arrivals.onDrain(len(r.steps))
 		r.install(step)
 		life := n.host.Life()
-		n.Leave(stopGrace)
+		n.Leave(stopGrace + n.extraDrain)
 		r.when(func() bool { return !n.Up() || !n.leaving || n.host.Life() != life }, func() {
 			if !n.Up() || n.host.Life() == life { // otherwise a fault has restarted it meanwhile
 				n.Restart()
@@ -120,10 +140,11 @@ func (r *appRollout) finishStep() {
 	r.app.world.After(rolloutPause, r.proceed)
 }
 
-// when calls then once a condition holds. If a fault of the test's own keeps it from that, it goes on after recoversWithin.
+// when calls then once a condition holds. If a fault of the test's own keeps it from that, it goes on after recoversWithin,
+// plus the extra time of a drain.
 func (r *appRollout) when(holds func() bool, then func()) {
 	w := r.app.world
-	until := w.Now() + recoversWithin
+	until := w.Now() + recoversWithin + max(extraDrainOf(r.app.Kinds), extraDrainOf(r.app.Next))
 	var poll func()
 	poll = func() {
 		if holds() || w.Now() >= until && w.chaos.absent == nil {

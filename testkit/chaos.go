@@ -250,7 +250,7 @@ func (c *chaos) runOperatorAction(f Fault) {
 			if f.Other != 0 && f.Other != f.Node {
 				c.cutOff(f.Other, 3*time.Second)
 			}
-			n.leave(20*time.Second, func() { c.reviveAfter(n, f.During) })
+			n.leave(20*time.Second+n.extraDrain, func() { c.reviveAfter(n, f.During) })
 		}
 	case "join":
 		if len(w.nodes) < w.scenario.Nodes+maxJoins {

@@ -38,6 +38,7 @@ type Node struct {
 	files        snapshots.Files // as they were last opened
 	snapshots    int             // files that were written
 	leaving      bool
+	extraDrain   time.Duration // what its kinds add to the timeout of a drain
 	downSince    time.Duration
 	stalledTo    time.Duration
 	budgeted     bool                // it may compact as on a full disk
@@ -132,6 +133,7 @@ func (n *Node) start() {
 	n.partitioning = complete.Partitioning
 	n.budgeted = cfg.Budget != config.Budget{}
 	kinds := n.withConfiguredLogs(cfg, w.kindsOf(n))
+	n.extraDrain = extraDrainOf(kinds)
 	w.observed.ofApps.noteKinds(kinds)
 	options := []node.Option{
 		node.WithStorage(func(_ node.Config, env actors.Env) (node.Storage, error) {

@@ -1,10 +1,8 @@
 package testkit
 
 import (
-	"bytes"
 	"fmt"
 	"maps"
-	"os"
 	"runtime"
 	"slices"
 	"strings"
@@ -16,77 +14,128 @@ import (
 // then gets none of its ticks, and the test proves little. The world sees a receive timeout in the actor's context.
 //
 // The other timers leave no such trace. But each of them is an allocation. So Go's memory profiler records every allocation in
-// the turns of the app's actors, and we look for timers in their stacks. The profiler belongs to the process, so no other seed
-// runs meanwhile. In a program that contains protoactor's scheduler, every seed is watched like that. Package time is in all
-// programs, so otherwise only the first seed of an [AppScenario] is.
+// the turns of the app's actors, and we look for timers in their stacks. The profiler belongs to the process, and can't
+// tell seeds apart that run side by side. So if it has a new timer after a seed, that seed runs again alone.
 
 const (
-	schedulerPackage = "github.com/asynkron/protoactor-go/scheduler"
+	schedulerMethods = "github.com/asynkron/protoactor-go/scheduler.(*TimerScheduler)"
 	actorPackage     = "github.com/asynkron/protoactor-go/actor"
 	worldPackage     = "github.com/hupe1980/rivven-cluster/testkit/world."
 )
 
-// schedulerMethods isn't a constant, or this text would be in every program that we search for it.
-var schedulerMethods = strings.Join([]string{schedulerPackage, "(*TimerScheduler)"}, ".")
-
-// hasScheduler reports whether the program's table of functions names a method of the scheduler.
-var hasScheduler = sync.OnceValue(func() bool {
-	path, _ := os.Executable()
-	program, err := os.ReadFile(path) //nolint:gosec // our own file
-	return err != nil || bytes.Contains(program, []byte(schedulerMethods))
-})
-
 // profiler is held by a seed that must run alone, and shared by all others.
 var profiler sync.RWMutex
 
+// recording is what the seeds of the process share.
+var recording struct {
+	sync.Mutex
+	turns     int // the turns that are being recorded
+	usualRate int // the profiler's rate before the first of them
+}
+
+// profile is what was read from the profiler.
+var profile struct {
+	sync.Mutex
+	timers map[string]int64       // the last result of timerAllocations, which is never changed
+	places map[[32]uintptr]string // what timerIn has said of each stack
+}
+
 // timerWatch looks for real timers during one seed. A nil one does nothing.
-type timerWatch struct{ usualRate int }
+type timerWatch struct{ isOn, wasOn bool }
 
 // runWatched is runSeed for a run whose realTimer should name any timer that we can notice.
-func runWatched(t testing.TB, seed uint64, s Scenario, o runOptions, isFirst bool) result {
-	isWatched := hasScheduler() || isFirst && s.newApp != nil
-	if s.Bubble || !isWatched {
+func runWatched(t testing.TB, seed uint64, s Scenario, o runOptions) result {
+	if s.Bubble {
 		return runSeed(t, seed, s, o)
 	}
-	profiler.Lock()
-	defer profiler.Unlock()
-	watch, before := &timerWatch{usualRate: runtime.MemProfileRate}, timerAllocations()
-	defer watch.record(false)
-	r := runWorld(t, seed, s, o, watch)
-	after := timerAllocations()
-	for _, timer := range slices.Sorted(maps.Keys(after)) {
-		if after[timer] > before[timer] && !r.inBubble {
-			r.realTimer = timer
-			break
-		}
+	r, timer := runRecorded(t, seed, s, o, profiler.RLocker(), lastTimerAllocations)
+	if timer == "" {
+		return r
+	}
+	r, timer = runRecorded(t, seed, s, o, &profiler, timerAllocations)
+	if timer != "" {
+		r.realTimer = timer
 	}
 	return r
 }
 
+// runRecorded runs a seed under a lock. It also returns a timer that the process has set since the baseline, or "".
+func runRecorded(
+	t testing.TB, seed uint64, s Scenario, o runOptions, lock sync.Locker, baseline func() map[string]int64,
+) (result, string) {
+	lock.Lock()
+	defer lock.Unlock()
+	watch, before := &timerWatch{}, baseline()
+	defer watch.record(false)
+	r := runWorld(t, seed, s, o, watch)
+	if !watch.wasOn || r.inBubble {
+		return r, ""
+	}
+	after := timerAllocations()
+	for _, timer := range slices.Sorted(maps.Keys(after)) {
+		if after[timer] > before[timer] {
+			return r, timer
+		}
+	}
+	return r, ""
+}
+
 // record begins or ends the recording of every allocation.
 func (s *timerWatch) record(on bool) {
-	if s != nil && on {
-		runtime.MemProfileRate = 1
-	} else if s != nil {
-		runtime.MemProfileRate = s.usualRate
+	if s == nil || s.isOn == on {
+		return
 	}
+	s.isOn = on
+	s.wasOn = true
+	recording.Lock()
+	defer recording.Unlock()
+	if !on {
+		recording.turns--
+		if recording.turns == 0 {
+			runtime.MemProfileRate = recording.usualRate
+		}
+		return
+	}
+	if recording.turns == 0 {
+		recording.usualRate = runtime.MemProfileRate
+		runtime.MemProfileRate = 1
+	}
+	recording.turns++
+}
+
+// lastTimerAllocations saves the collection of timerAllocations. Its counts may be too low, which only costs a second run.
+func lastTimerAllocations() map[string]int64 {
+	profile.Lock()
+	defer profile.Unlock()
+	return profile.timers
 }
 
 // timerAllocations counts the recorded allocations of timers, by the places that have set them.
 func timerAllocations() map[string]int64 {
 	runtime.GC() // the profile ends with the last collection
+	profile.Lock()
+	defer profile.Unlock()
 	var records []runtime.MemProfileRecord
 	for count, fits := runtime.MemProfile(nil, true); !fits; records = records[:min(count, len(records))] {
 		records = make([]runtime.MemProfileRecord, count+100)
 		count, fits = runtime.MemProfile(records, true)
 	}
-	counts := map[string]int64{}
+	if profile.places == nil {
+		profile.places = map[[32]uintptr]string{}
+	}
+	profile.timers = map[string]int64{}
 	for i := range records {
-		if place := timerIn(records[i].Stack()); place != "" {
-			counts[place] += records[i].AllocObjects
+		record := &records[i]
+		place, isKnown := profile.places[record.Stack0]
+		if !isKnown {
+			place = timerIn(record.Stack())
+			profile.places[record.Stack0] = place
+		}
+		if place != "" {
+			profile.timers[place] += record.AllocObjects
 		}
 	}
-	return counts
+	return profile.timers
 }
 
 // timerIn describes the timer that a stack sets, or returns "". One of package time counts only if an actor of a world

@@ -1,6 +1,6 @@
 //go:build long
 
-// Package timers_test is a program of its own, because the kit runs no seeds side by side while it watches for protoactor's scheduler.
+// Package timers_test is a program of its own, because its timers would make the seeds of other tests run a second time.
 package timers_test
 
 import (
