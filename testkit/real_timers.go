@@ -23,6 +23,14 @@ const (
 	worldPackage     = "github.com/hupe1980/rivven-cluster/testkit/world."
 )
 
+// isProductTest reports whether the program tests the product itself, whose actors take their timers from actors.Env.
+// Those tests aren't watched, because recording makes busy actors take half as long again. Those of the examples and of
+// the kit's own defaults are, like any app's.
+var isProductTest = sync.OnceValue(func() bool {
+	folder, isOurs := strings.CutPrefix(packagePath(), strings.TrimSuffix(worldPackage, "testkit/world."))
+	return isOurs && folder != "testkit" && !hasAnyPrefix(folder, "node/examples/", "testkit/internal/timers")
+})
+
 // profiler is held by a seed that must run alone, and shared by all others.
 var profiler sync.RWMutex
 
@@ -45,7 +53,7 @@ type timerWatch struct{ isOn, wasOn bool }
 
 // runWatched is runSeed for a run whose realTimer should name any timer that we can notice.
 func runWatched(t testing.TB, seed uint64, s Scenario, o runOptions) result {
-	if s.Bubble {
+	if s.Bubble || isProductTest() {
 		return runSeed(t, seed, s, o)
 	}
 	r, timer := runRecorded(t, seed, s, o, profiler.RLocker(), lastTimerAllocations)
