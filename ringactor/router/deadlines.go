@@ -8,12 +8,11 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/pacing/priority"
 )
 
 // deadlines holds all requests that are not answered yet. One timer serves them.
 type deadlines struct {
-	queue priority.Queue[*request]
+	queue deadlineQueue
 	alarm actors.Alarm
 }
 
@@ -21,20 +20,20 @@ type deadlines struct {
 type deadlineReached struct{}
 
 func (d *deadlines) add(ctx actor.Context, q *request) {
-	d.queue.Push(q)
+	d.queue.push(q)
 	d.arm(ctx)
 }
 
 // arm sets the alarm to the first deadline. One that is too early stays, because most requests are answered long before their deadline.
 func (d *deadlines) arm(ctx actor.Context) {
-	if d.queue.Len() > 0 {
-		d.alarm.Set(ctx, d.queue.First().deadline, &deadlineReached{})
+	if first := d.queue.first(); first != nil {
+		d.alarm.Set(ctx, first.deadline, &deadlineReached{})
 	}
 }
 
 // all returns the requests in the order of their arrival.
 func (d *deadlines) all() []*request {
-	all := slices.Clone(d.queue.All())
+	all := d.queue.all()
 	slices.SortFunc(all, func(a, b *request) int { return cmp.Compare(a.number, b.number) })
 	return all
 }
@@ -42,8 +41,7 @@ func (d *deadlines) all() []*request {
 func (r *router) onDeadline(ctx actor.Context) {
 	r.deadlines.alarm.Stop()
 	now := r.env.Boot()
-	for r.deadlines.queue.Len() > 0 && r.deadlines.queue.First().deadline <= now {
-		q := r.deadlines.queue.First()
+	for q := r.deadlines.queue.first(); q != nil && q.deadline <= now; q = r.deadlines.queue.first() {
 		failure := q.unanswered(q.route.whyWaiting(q))
 		failure.Reason = partition.ReasonDeadline
 		r.finish(ctx, q, failure)
@@ -62,13 +60,8 @@ func (r *router) onCancelled(ctx actor.Context, q *request) {
 	if q.waiter != nil {
 		r.endWait(ctx, q.waiter, nil)
 	}
-	if r.deadlines.queue.Contains(q) {
+	if r.deadlines.queue.contains(q) {
 		q.sender, q.content = nil, nil // its caller knows, so it is no dead letter
 		r.fail(ctx, q, "it was cancelled")
 	}
-}
-
-// Before orders requests by their deadlines, and then by their arrival.
-func (q *request) Before(other *request) bool {
-	return q.deadline < other.deadline || q.deadline == other.deadline && q.number < other.number
 }

@@ -51,7 +51,7 @@ func (r *router) extend(ctx actor.Context, q *request, reply *durable.Reply) {
 	if q == nil || !q.defaultTimeout {
 		return
 	}
-	r.deadlines.queue.Remove(q)
+	r.deadlines.queue.remove(q)
 	q.defaultTimeout = false
 	q.deadline += time.Duration(min(reply.GetExtensionMs(), uint64(maxTimeout/time.Millisecond))) * time.Millisecond //nolint:gosec // it is bounded
 	r.deadlines.add(ctx, q)

@@ -112,14 +112,15 @@ func (l *lockedOut) sendAgain(ctx actor.Context) {
 	slices.SortStableFunc(l.requests, func(a, b *request) int { return cmp.Compare(a.number, b.number) })
 	for _, q := range l.requests {
 		switch overtaker := q.overtaker(); {
-		case !r.deadlines.queue.Contains(q) || q.to != nil:
+		case !r.deadlines.queue.contains(q) || q.to != nil:
 		case q.deadline-r.env.Boot() < lockedReserve || r.draining || overtaker != nil && overtaker.answered:
 			r.finish(ctx, q, q.lockedOut)
 		case overtaker != nil:
 			k.lockOut(ctx, q, q.lockedOut)
 		default:
+			r.deadlines.queue.remove(q)
 			q.number, q.lockedOut, q.follower = r.next(), nil, nil
-			r.deadlines.queue.Fix(q)
+			r.deadlines.queue.push(q)
 			k.accept(ctx, q)
 		}
 	}

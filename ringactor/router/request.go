@@ -14,7 +14,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/clientsession"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/loadshedding"
-	"github.com/hupe1980/rivven-cluster/internal/pacing/priority"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/deadletters"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
@@ -56,7 +55,7 @@ type request struct {
 	headers          protocol.Headers // only ordinary actors get them
 
 	// The rest belongs to the router.
-	priority.Slot // in the queue of deadlines
+	deadlinePlace
 
 	sender   *actor.PID // nil if no answer is expected
 	trace    actors.TraceContext

@@ -261,7 +261,7 @@ func (r *router) finish(ctx actor.Context, q *request, answer proto.Message) {
 
 // finishAt is finish for a caller that knows the time. Reading the clock is a system call.
 func (r *router) finishAt(ctx actor.Context, q *request, answer proto.Message, now time.Duration) {
-	r.deadlines.queue.Remove(q)
+	r.deadlines.queue.remove(q)
 	if q.delivered {
 		delete(r.handedOver, q.number)
 	}
