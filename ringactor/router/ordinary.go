@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
-	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
@@ -170,7 +169,8 @@ func (p *partitionRoute) confirm(ctx actor.Context, node, upTo uint64, now time.
 		}
 		p.redirects = 0
 		if q.sender == nil {
-			p.r.finishAt(ctx, q, &emptypb.Empty{}, now)
+			p.r.finishAt(ctx, q, nil, now)
+			q.recycle()
 			continue
 		}
 		q.delivered, q.content = true, nil

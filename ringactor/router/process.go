@@ -66,6 +66,8 @@ func (p *process) SendUserMessage(pid *actor.PID, message any) {
 	}
 	router, ok := p.system.ProcessRegistry.GetLocal(actors.NameRouter)
 	switch {
+	case ok && sender == nil && (header == nil || header.Length() == 0):
+		router.SendUserMessage(p.router, forwarded)
 	case ok:
 		envelope := &actor.MessageEnvelope{Message: forwarded, Sender: sender}
 		if q, isRequest := forwarded.(*request); isRequest {

@@ -3,6 +3,7 @@ package router
 import (
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 	"unicode/utf8"
 
@@ -120,7 +121,19 @@ func newMessage(kind, key string, content any) (*request, *partition.Failed) {
 	if failure != nil {
 		return nil, failure
 	}
-	return &request{kind: kind, key: key, content: packed}, nil
+	q, _ := spareRequests.Get().(*request)
+	q.kind, q.key, q.content = kind, key, packed
+	return q, nil
+}
+
+// spareRequests has zeroed requests. Without it, they are over a third of the memory that a send allocates.
+var spareRequests = sync.Pool{New: func() any { return new(request) }}
+
+// recycle keeps a request for a later message. Nothing may refer to it any more. That is certain only for a message
+// without a sender that an ordinary server has confirmed: a caller may still cancel its request, for example.
+func (q *request) recycle() {
+	*q = request{}
+	spareRequests.Put(q)
 }
 
 func checkKey(kind, key string) *partition.Failed {

@@ -259,7 +259,7 @@ func (r *router) finish(ctx actor.Context, q *request, answer proto.Message) {
 	r.finishAt(ctx, q, answer, r.env.Boot())
 }
 
-// finishAt is finish for a caller that knows the time. Reading the clock is a system call.
+// finishAt is finish for a caller that knows the time. The answer may be nil if the request has no sender.
 func (r *router) finishAt(ctx actor.Context, q *request, answer proto.Message, now time.Duration) {
 	r.deadlines.queue.remove(q)
 	if q.delivered {

@@ -92,11 +92,11 @@ type server struct {
 	singletonRun *crashes.Run
 }
 
-// The server's timer messages. The structs aren't empty, so that each timer has its own address.
+// The server's timer messages.
 type (
-	renew    struct{ _ byte }
-	ackDue   struct{ _ byte }
-	sweepDue struct{ _ byte }
+	renew    struct{ _ byte } // it isn't empty, so that each timer has its own address
+	ackDue   struct{}
+	sweepDue struct{}
 )
 
 func newServer(h *Host, id partition.Group, sessions map[uint64]*session) *server {
