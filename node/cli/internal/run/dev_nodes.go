@@ -152,10 +152,11 @@ func (c *cluster) drain(n *devNode) error {
 		return nil
 	}
 	defer g.end()
-	ctx, cancel := context.WithTimeout(c.ctx, defaultDrainTimeout)
+	timeout := c.app.drainTimeout()
+	ctx, cancel := context.WithTimeout(c.ctx, timeout)
 	defer cancel()
-	c.app.handOver(ctx, g.Node, defaultDrainTimeout)
-	err := errors.Join(g.service.stop(defaultDrainTimeout), g.Shutdown(ctx))
+	c.app.handOver(ctx, g.Node, timeout)
+	err := errors.Join(g.service.stop(timeout), g.Shutdown(ctx))
 	select {
 	case <-g.Done():
 	default:

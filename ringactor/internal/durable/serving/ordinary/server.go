@@ -296,6 +296,9 @@ func (s *server) onLeaderChanged(ctx actor.Context, term uint64, leader *consens
 		return
 	}
 	s.stepDown(ctx, StopReplaced)
+	if d := s.departure; d != nil && d.announcement != announced { // a planned move has turned into a failover
+		s.setStopReason(StopReplaced)
+	}
 	s.term, s.leader = term, leader
 	switch {
 	case s.leads() && s.host.retired.Load() && !s.host.settings.OfRuntime:
