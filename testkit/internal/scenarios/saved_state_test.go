@@ -62,10 +62,14 @@ type gateway struct{ devices map[string]*Device }
 func (g *gateway) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *wrapperspb.StringValue:
-		if d := g.devices[m.Value]; d != nil {
-			d.Pulses++
-		} else {
+		d := g.devices[m.Value]
+		if d == nil {
 			g.load(ctx, m.Value)
+			return
+		}
+		d.Pulses++
+		if ctx.Sender() != nil {
+			g.confirm(ctx, m.Value, *d)
 		}
 	case *actor.Stopping:
 		ringactor.Await(ctx, g.save, nil) // the next actors wait for this
@@ -86,6 +90,20 @@ func (g *gateway) load(ctx actor.Context, name string) {
 		}
 		g.devices[name] = &d
 		g.Receive(ctx)
+	})
+}
+
+// confirm answers a request with the device's count, once that is saved.
+func (g *gateway) confirm(ctx actor.Context, name string, d Device) {
+	ringactor.Await(ctx, func(c context.Context, n ringactor.Node) error {
+		_, err := saveDevice.Request(c, n, name, d)
+		return err
+	}, func(err error) {
+		if err != nil {
+			ctx.Respond(err)
+			return
+		}
+		ctx.Respond(wrapperspb.Int64(d.Pulses))
 	})
 }
 
