@@ -118,7 +118,9 @@ func runMeters(orders string) {
 		senders.Go(func() { sendNumbers(ctx, n, orders, key, &total) })
 	}
 	senders.Wait()
+	began := time.Now()
 	err = n.Shutdown(context.Background())
+	fmt.Println("shutdown took", time.Since(began).Round(time.Millisecond))
 	writeDeadLetters(&dead, fmt.Sprint(orders, ".dead.", os.Getpid()))
 	if err != nil {
 		log.Fatal(err)

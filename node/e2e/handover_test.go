@@ -156,6 +156,27 @@ func TestMovesLoseNoMessage(t *testing.T) {
 	c.noPanics()
 }
 
+// TestStopWithEmptyMailboxes reports how long the Shutdown of each node takes in a rolling restart.
+func TestStopWithEmptyMailboxes(t *testing.T) {
+	c := startMeters(t, 5)
+	peers := []string{c.members[0].address(), c.members[1].address()}
+	for _, m := range c.members {
+		m.stop()
+		m.peers = peers
+		c.start(m)
+		c.ready(m)
+		c.rest(c.members...) // the actors of all keys answer again
+	}
+	if owned := len(c.lines("owns ")); owned < 2*meterKeys {
+		t.Errorf("keys have got an actor only %d times, so some haven't moved", owned)
+	}
+	if dead := c.deadLetters(); len(dead) > 0 {
+		t.Errorf("%d dead letters, such as %s", len(dead), dead[0])
+	}
+	t.Log(c.lines("shutdown took"))
+	c.noPanics()
+}
+
 func TestFloodAndKillLeaveNoMessageUnreported(t *testing.T) {
 	c := startMeters(t, 5)
 	c.order("flood")
