@@ -41,8 +41,8 @@ func (s *transition) issueToken(c *IssueToken) (proto.Message, error) {
 	return issued, nil
 }
 
-// predecessors returns the servers that a new leader of a partition has to ask for waiting messages. It leaves out the
-// nodes that are dead or have left, so that nobody waits for them.
+// predecessors returns the servers that a partition's new leader must ask for waiting messages: the last leader after a
+// handover, and the former owners of its keys after a resize. It skips dead and departed nodes, which wouldn't answer.
 func (s State) predecessors(k *Kind, p *KindPartition) (all []*Predecessor) {
 	add := func(node uint64, group partition.Group, successors uint32) {
 		if n := s.Node(node); n.GetState() == NodeAlive {

@@ -219,8 +219,8 @@ type RecordOwner struct {
 	Group  string `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
 	NodeId uint64 `protobuf:"varint,2,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	Token  uint64 `protobuf:"varint,3,opt,name=token,proto3" json:"token,omitempty"`
-	// Feature level 13. With one of these fields the command applies to all kinds of ordinary actors, and also if the
-	// token is that of the recorded owner.
+	// Feature level 13. If one of the following fields is set, the command applies to all kinds of ordinary actors. The
+	// recorded owner may then also update its own record, by sending the same token again.
 	//
 	// The node gives the partition up, and its successor must ask it for the waiting messages.
 	HandsOver bool `protobuf:"varint,4,opt,name=hands_over,json=handsOver,proto3" json:"hands_over,omitempty"`

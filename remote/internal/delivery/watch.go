@@ -94,7 +94,7 @@ func (w *watches) removeIn(watcher, target string) {
 	delete(w.in, watchKey{watcher, target})
 }
 
-// hasEnded reports whether a watch of the peer was ended here, and has not been made anew since.
+// hasEnded reports whether this node ended a watch when it gave the peer up. A new Watch by the watcher resets that.
 func (w *watches) hasEnded(watcher, target string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -102,7 +102,7 @@ func (w *watches) hasEnded(watcher, target string) bool {
 	return ended
 }
 
-// noteEnded remembers ended watches of the peer. At the limit it forgets those of earlier times.
+// noteEnded remembers that watches of the peer were ended. At the limit it first forgets all that it has noted before.
 func (w *watches) noteEnded(keys []watchKey, limit int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -248,7 +248,7 @@ type Account struct {
 	// These two describe the open transaction.
 	IsDoomed     bool   `protobuf:"varint,5,opt,name=is_doomed,json=isDoomed,proto3" json:"is_doomed,omitempty"`
 	MessageBytes uint32 `protobuf:"varint,6,opt,name=message_bytes,json=messageBytes,proto3" json:"message_bytes,omitempty"`
-	// The other fields need format 2. The tallies are those of rivven.ledger.v1.Counts.
+	// The other fields need format 2. Each tally counts the same events as its field in rivven.ledger.v1.Counts.
 	Inits  *Tally `protobuf:"bytes,7,opt,name=inits,proto3" json:"inits,omitempty"`
 	Steps  *Tally `protobuf:"bytes,8,opt,name=steps,proto3" json:"steps,omitempty"`
 	Writes *Tally `protobuf:"bytes,9,opt,name=writes,proto3" json:"writes,omitempty"`
