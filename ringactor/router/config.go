@@ -93,6 +93,8 @@ type Table struct {
 	State Metadata
 	// SameGroups says that the kinds, their partitions and the names of their groups are those of the last Table.
 	SameGroups bool
+	// FeatureLevel is the level that all nodes have.
+	FeatureLevel uint32
 }
 
 // Drain makes the router refuse new requests with [partition.ErrUnavailable]. It sends Drain back

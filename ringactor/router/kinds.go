@@ -221,6 +221,7 @@ func (r *router) onTable(ctx actor.Context, m *Table) {
 		r.env.After(unknownKindGrace, ctx.Self(), &graceEnded{})
 	}
 	r.table = m.State
+	r.level = m.FeatureLevel
 	if m.SameGroups && !first { // routes look up the replicas when they need them
 		return
 	}

@@ -8,8 +8,10 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/ordinary"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
 
 // The partitions of ordinary actors remember nothing across a change of leader. So a request that a
@@ -30,6 +32,21 @@ const (
 type abandon struct {
 	partition *partitionRoute
 	stream    uint64
+}
+
+// addSend puts a small message without a sender into the send before it. It reports false if q needs a request of its own.
+func (p *partitionRoute) addSend(last *durable.Request, q *request, now time.Duration) bool {
+	switch {
+	case !p.isOrdinary, p.r.level < featurelevel.Handovers:
+		return false
+	case q.sender != nil, len(q.headers) > 0, q.trace != "", len(q.content.GetValue()) > protocol.MaxFurtherSend:
+		return false
+	case last.GetTimeoutMs() != 0, last.GetMessage().GetTypeUrl() != q.content.GetTypeUrl(), q.key == "":
+		return false
+	}
+	last.AddSend(protocol.FurtherSend{Number: q.number, AgeUs: q.ageUs(now), Key: q.key, Value: q.content.GetValue()})
+	p.noteSent(q, now)
+	return true
 }
 
 // confirmLeader asks the leader of an idle partition whether it still leads. Requests wait for

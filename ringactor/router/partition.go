@@ -146,7 +146,9 @@ func (p *partitionRoute) nextBatch(traced *actors.Traces, now time.Duration) []*
 		if bytes > 0 && bytes+q.bytes > maxBytes || p.inFlightBytes > 0 && p.inFlightBytes+q.bytes > maxInFlightBytes {
 			break
 		}
-		batch = append(batch, p.markSent(q, traced, now))
+		if len(batch) == 0 || !p.addSend(batch[len(batch)-1], q, now) {
+			batch = append(batch, p.markSent(q, traced, now))
+		}
 		bytes += q.bytes
 	}
 	if len(batch) > 0 {
@@ -181,13 +183,23 @@ func (p *partitionRoute) markSent(q *request, traced *actors.Traces, now time.Du
 	sent := &durable.Request{
 		Number: q.number, Key: q.key, Message: q.content, Id: q.id, IdOnlyForChanges: q.idOnlyForChanges, TimeoutMs: timeoutMs, Modulus: q.modulus,
 		Baggage: q.trace.Baggage(), Principal: q.principal,
-		AgeUs: uint32(now.Microseconds() - q.arrived.Microseconds()), //nolint:gosec // at most maxTimeout
+		AgeUs: q.ageUs(now),
 	}
 	if p.isOrdinary {
 		sent.Headers = q.headers
 		sent.DefaultTimeout = q.defaultTimeout && q.sender != nil
 	}
 	traced.Add(q.number, q.trace)
+	p.noteSent(q, now)
+	return sent
+}
+
+func (q *request) ageUs(now time.Duration) uint32 {
+	return uint32(now.Microseconds() - q.arrived.Microseconds()) //nolint:gosec // at most maxTimeout
+}
+
+// noteSent records that a request is in the present stream.
+func (p *partitionRoute) noteSent(q *request, now time.Duration) {
 	p.inFlightBytes += q.bytes
 	if q.stream != 0 {
 		p.r.metrics.resent.Add(1)
@@ -196,7 +208,6 @@ func (p *partitionRoute) markSent(q *request, traced *actors.Traces, now time.Du
 		q.firstStream, q.ambiguous = p.stream, true
 	}
 	q.stream, q.sentAt, q.sentTo = p.stream, now, p.leader.GetNodeId()
-	return sent
 }
 
 // connect begins a stream to a leader with all requests that are not answered.

@@ -63,6 +63,7 @@ type memory struct {
 	// used is the last number that this process has given to a request or a stream. All partitions share it. They remember the answers by number, so none is used twice.
 	used       uint64
 	table      Metadata // nil until the first Table
+	level      uint32   // the feature level that all nodes have
 	generation uint64   // replaces Config.Incarnation if it is higher
 	graceEnded bool     // requests for unknown kinds fail at once
 	draining   bool     // see [Drain]

@@ -226,16 +226,16 @@ func (a *activation) take() any {
 		a.refuse(m, refusal)
 		return nil
 	}
-	content, err := protocol.Unpack(m.content)
+	decoded, err := protocol.Unpack(m.content.packed())
 	if err != nil {
 		a.run.Close()
 		a.metrics.dropped.Add(1)
 		a.refuse(m, failed(partition.CodeInvalid, "the node of the actor can't decode the message: %.*s", maxTextBytes, err.Error()))
 		return nil
 	}
-	m.content = nil
+	m.content = content{}
 	m.begun.Store(true)
-	envelope := &actor.MessageEnvelope{Message: content, Sender: m.sender}
+	envelope := &actor.MessageEnvelope{Message: decoded, Sender: m.sender}
 	m.headers.AddTo(envelope)
 	m.trace.AddTo(envelope)
 	m.headers = nil
@@ -245,9 +245,9 @@ func (a *activation) take() any {
 // refuse ends a message that the actor has taken, and won't get.
 func (a *activation) refuse(m *message, why *partition.Failed) {
 	if m.deadline == 0 {
-		deadletters.PublishPacked(a.answers.system, a.identity.Kind, m.name, m.content, why)
+		deadletters.PublishPacked(a.answers.system, a.identity.Kind, m.name, m.content.packed(), why)
 	}
-	m.content = nil
+	m.content = content{}
 	a.answers.fail(m.sender, why)
 }
 

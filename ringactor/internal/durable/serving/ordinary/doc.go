@@ -5,7 +5,7 @@
 //
 // Routers speak the protocol of package durable with a server, with these differences:
 //
-//   - A request without a timeout wants no answer.
+//   - A request without a timeout wants no answer. It may carry further such messages.
 //   - A reply also says that all earlier requests of the router were delivered or refused. One with
 //     neither a message nor a failure says only that, of its own number as well.
 //   - A reply with CodeNoLeader ends the stream: no request from its number on was or will be

@@ -102,7 +102,7 @@ func (s *server) deliver(ctx actor.Context, m *message, now time.Duration) *part
 	switch {
 	case s.host.settings.Props == nil:
 		return failed(partition.CodeInvalid, "kind %q runs a function, which takes no messages", s.id.Kind)
-	case m.content == nil || m.name == "" || len(m.name) > durable.MaxKey:
+	case m.content.typeURL == "" || m.name == "" || len(m.name) > durable.MaxKey:
 		return failed(partition.CodeInvalid, "a request needs a message and a key of 1 to %d bytes", durable.MaxKey)
 	case s.crashes.Paused():
 		return failed(partition.CodeUnavailable, "the app's code is paused on node %d, so the message had no effect", s.node)
@@ -210,7 +210,7 @@ func (s *server) drop(m *message, why *partition.Failed) {
 	s.metrics.dropped.Add(1)
 	switch {
 	case m.deadline == 0:
-		deadletters.PublishPacked(s.answers.system, s.id.Kind, m.name, m.content, why)
+		deadletters.PublishPacked(s.answers.system, s.id.Kind, m.name, m.content.packed(), why)
 	case s.answers.withdraw(m):
 		m.key.requests--
 		s.reply(m, why)

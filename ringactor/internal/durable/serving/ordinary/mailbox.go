@@ -23,7 +23,7 @@ type message struct {
 	number   uint64
 	name     string // the key that it was sent to
 	key      *key
-	content  *anypb.Any // nil once the actor has taken it
+	content  content // empty once the actor has taken it
 	headers  protocol.Headers
 	trace    actors.TraceContext
 	arrived  time.Duration
@@ -37,12 +37,20 @@ type message struct {
 	exempt         bool // a move has held it up, so it doesn't count towards the limits of its mailbox
 }
 
+// content is an encoded message. It is half the size of an Any, and needs no memory of its own.
+type content struct {
+	typeURL string
+	value   []byte
+}
+
+func (c content) packed() *anypb.Any { return &anypb.Any{TypeUrl: c.typeURL, Value: c.value} }
+
 func newMessage(r *session, q *durable.Request, now time.Duration) *message {
 	m := &message{
 		session:        r,
 		number:         q.GetNumber(),
 		name:           q.GetKey(),
-		content:        q.GetMessage(),
+		content:        content{q.GetMessage().GetTypeUrl(), q.GetMessage().GetValue()},
 		headers:        q.GetHeaders(),
 		arrived:        now,
 		defaultTimeout: q.GetDefaultTimeout(),
@@ -53,7 +61,7 @@ func newMessage(r *session, q *durable.Request, now time.Duration) *message {
 	return m
 }
 
-func (m *message) bytes() int { return len(m.content.GetValue()) + m.headers.Bytes() + messageOverhead }
+func (m *message) bytes() int { return len(m.content.value) + m.headers.Bytes() + messageOverhead }
 
 // mailbox holds the messages of a key until an actor begins to handle them, so they outlive an actor
 // that stops. protoactor's mailbox only has an [actors.Deferred] for each. Safe for concurrent use.

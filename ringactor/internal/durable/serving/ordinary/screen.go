@@ -58,7 +58,11 @@ func (a *activation) admit(m *message) *partition.Failed {
 	}
 	var verdict crashes.Verdict
 	a.run, verdict = a.crashes.Begin(crashes.Piece{
-		Sort: crashes.Turn, Kind: a.identity.Kind, Key: a.identity.screenedKey(), Type: string(m.content.MessageName()), Content: m.content.GetValue(),
+		Sort:    crashes.Turn,
+		Kind:    a.identity.Kind,
+		Key:     a.identity.screenedKey(),
+		Type:    string(m.content.packed().MessageName()),
+		Content: m.content.value,
 	})
 	switch verdict {
 	case crashes.Proceed:

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
+	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
@@ -77,22 +78,34 @@ func (s *server) receive(ctx actor.Context, node uint64, m *durable.Requests) {
 func (s *server) take(ctx actor.Context, r *session, requests []*durable.Request) {
 	traces := maps.Collect(actors.TracesOf(ctx.MessageHeader()))
 	now, urgent := s.env.Boot(), len(requests) >= ackAfter
-	for _, q := range requests {
-		if q.GetNumber() <= r.taken {
-			continue
+	takeOne := func(m *message, ageUs uint32) {
+		if m.number <= r.taken {
+			return
 		}
-		r.taken = q.GetNumber()
-		m := newMessage(r, q, now)
-		m.trace = traces[q.GetNumber()].WithBaggage(q.GetBaggage())
+		r.taken = m.number
 		if m.deadline == 0 {
 			urgent = true
-			m.exempt = now-time.Duration(q.GetAgeUs())*time.Microsecond < s.since // it has waited for this leader
+			m.exempt = now-time.Duration(ageUs)*time.Microsecond < s.since // it has waited for this leader
 		}
 		if failure := s.deliver(ctx, m, now); failure != nil {
 			s.reply(m, failure)
 			if m.deadline == 0 {
 				r.refusing = m.number
 			}
+		}
+	}
+	for _, q := range requests {
+		m := newMessage(r, q, now)
+		m.trace = traces[q.GetNumber()].WithBaggage(q.GetBaggage())
+		takeOne(m, q.GetAgeUs())
+		err := q.EachSend(func(send protocol.FurtherSend) {
+			body := content{q.GetMessage().GetTypeUrl(), send.Value}
+			takeOne(&message{session: r, number: send.Number, name: send.Key, content: body, arrived: now}, send.AgeUs)
+		})
+		if err != nil { // going on would confirm the sends that can't be read
+			s.warn("a router's requests are refused", zap.Error(err))
+			s.closeStream(r, r.taken+1, s.term)
+			return
 		}
 	}
 	if urgent {

@@ -89,7 +89,7 @@ func (s *server) nextPage(d *departure, m *protocol.Inherit) *protocol.Inherited
 	if to.unconfirmed != nil && m.GetReceived() < to.sent {
 		return to.unconfirmed
 	}
-	if m.GetReceived() != to.sent { // an old question, whose answer nobody waits for
+	if m.GetReceived() != to.sent { // a delayed question; the successor has sent a newer one since
 		return &protocol.Inherited{AllBusy: true}
 	}
 	to.unconfirmed = nil
@@ -159,7 +159,7 @@ func (s *server) addToPage(page *protocol.Inherited, m *message, to *protocol.In
 		return
 	}
 	waiting := &protocol.WaitingMessage{
-		Request: &durable.Request{Number: m.number, Key: m.name, Message: m.content, Headers: m.headers},
+		Request: &durable.Request{Number: m.number, Key: m.name, Message: m.content.packed(), Headers: m.headers},
 		Trace:   string(m.trace),
 	}
 	if m.deadline != 0 {

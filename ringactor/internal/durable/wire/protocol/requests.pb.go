@@ -150,8 +150,10 @@ type Request struct {
 	Headers [][]byte `protobuf:"bytes,10,rep,name=headers,proto3" json:"headers,omitempty"`
 	// The caller of an ordinary actor has named no timeout, so the server may extend it. See Reply.
 	DefaultTimeout bool `protobuf:"varint,11,opt,name=default_timeout,json=defaultTimeout,proto3" json:"default_timeout,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Feature level 13. The next sends to ordinary actors, if their messages have the same type. See further_sends.go.
+	FurtherSends  []byte `protobuf:"bytes,12,opt,name=further_sends,json=furtherSends,proto3" json:"further_sends,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Request) Reset() {
@@ -266,6 +268,13 @@ func (x *Request) GetDefaultTimeout() bool {
 		return x.DefaultTimeout
 	}
 	return false
+}
+
+func (x *Request) GetFurtherSends() []byte {
+	if x != nil {
+		return x.FurtherSends
+	}
+	return nil
 }
 
 // Replies answers requests of a stream, in any order.
@@ -576,7 +585,7 @@ const file_ringactor_internal_durable_wire_protocol_requests_proto_rawDesc = "" 
 	"\bposition\x18\x04 \x01(\x04R\bposition\x12\x1a\n" +
 	"\banswered\x18\x05 \x01(\x04R\banswered\x126\n" +
 	"\brequests\x18\x06 \x03(\v2\x1a.rivven.durable.v1.RequestR\brequests\x12\x19\n" +
-	"\bclock_us\x18\a \x01(\x03R\aclockUs\"\xed\x02\n" +
+	"\bclock_us\x18\a \x01(\x03R\aclockUs\"\x92\x03\n" +
 	"\aRequest\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12.\n" +
@@ -591,7 +600,8 @@ const file_ringactor_internal_durable_wire_protocol_requests_proto_rawDesc = "" 
 	"\x06age_us\x18\t \x01(\rR\x05ageUs\x12\x18\n" +
 	"\aheaders\x18\n" +
 	" \x03(\fR\aheaders\x12'\n" +
-	"\x0fdefault_timeout\x18\v \x01(\bR\x0edefaultTimeout\"\xaf\x02\n" +
+	"\x0fdefault_timeout\x18\v \x01(\bR\x0edefaultTimeout\x12#\n" +
+	"\rfurther_sends\x18\f \x01(\fR\ffurtherSends\"\xaf\x02\n" +
 	"\aReplies\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x16\n" +
 	"\x06stream\x18\x02 \x01(\x04R\x06stream\x122\n" +

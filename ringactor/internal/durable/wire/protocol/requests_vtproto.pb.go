@@ -134,6 +134,13 @@ func (m *Request) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0x7a
 	}
+	if len(m.FurtherSends) > 0 {
+		i -= len(m.FurtherSends)
+		copy(dAtA[i:], m.FurtherSends)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.FurtherSends)))
+		i--
+		dAtA[i] = 0x62
+	}
 	if m.DefaultTimeout {
 		i--
 		if m.DefaultTimeout {
@@ -556,6 +563,10 @@ func (m *Request) SizeVT() (n int) {
 	}
 	if m.DefaultTimeout {
 		n += 2
+	}
+	l = len(m.FurtherSends)
+	if l > 0 {
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	l = len(m.Baggage)
 	if l > 0 {
@@ -1185,6 +1196,40 @@ func (m *Request) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.DefaultTimeout = bool(v != 0)
+		case 12:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field FurtherSends", wireType)
+			}
+			var byteLen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				byteLen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if byteLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + byteLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.FurtherSends = append(m.FurtherSends[:0], dAtA[iNdEx:postIndex]...)
+			if m.FurtherSends == nil {
+				m.FurtherSends = []byte{}
+			}
+			iNdEx = postIndex
 		case 15:
 			if wireType != 2 {
 				return fmt.Errorf("proto: wrong wireType = %d for field Baggage", wireType)
