@@ -29,11 +29,11 @@ func TestDeadlineQueueAgreesWithASortedSlice(t *testing.T) {
 		}
 		if q.arrived == now || random.IntN(4) == 0 {
 			queue.push(q)
-			i := slices.IndexFunc(append(want, nil), func(other *request) bool { return other == nil || q.Before(other) })
-			want = slices.Insert(want, i, q)
+			isLater := func(other *request) bool { return other == nil || q.Before(other) }
+			want = slices.Insert(want, slices.IndexFunc(append(want, nil), isLater), q)
 		}
 		if len(queue.all()) != len(want) || queue.first() != append(want, nil)[0] {
-			t.Fatalf("step %d: the queue has %d of %d requests, or another first one", number, len(queue.all()), len(want))
+			t.Fatalf("step %d: %d of %d requests, or another first one", number, len(queue.all()), len(want))
 		}
 		if slices.ContainsFunc(want, func(q *request) bool { return !queue.contains(q) }) {
 			t.Fatalf("step %d: a request is missing", number)

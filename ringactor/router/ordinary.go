@@ -34,7 +34,7 @@ type abandon struct {
 	stream    uint64
 }
 
-// addSend puts a small message without a sender into the send before it. It reports false if q needs a request of its own.
+// addSend puts a small message without a sender into the send before it. It reports false if q needs its own request.
 func (p *partitionRoute) addSend(last *durable.Request, q *request, now time.Duration) bool {
 	switch {
 	case !p.isOrdinary, p.r.level < featurelevel.Handovers:

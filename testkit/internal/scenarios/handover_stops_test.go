@@ -41,7 +41,8 @@ func (m *meters) onAnnouncement(by *testkit.Node, do func()) {
 	})
 }
 
-// A node is drained just after it has taken a partition over. It waits 55 s for its predecessor's actor, and 55 s for its own.
+// A node is drained just after it has taken a partition over. It waits 55 s for its predecessor's actor, and then
+// 55 s for its own.
 func TestScenarioHandoverFitsTwiceIntoTheDefaultDrain(t *testing.T) {
 	eachMeterKind(t, 3, []ringactor.KindOption{ringactor.StopTimeout(time.Minute)}, func(w *testkit.World, m *meters) {
 		owner := m.ownerOf("a")
@@ -55,7 +56,9 @@ func TestScenarioHandoverFitsTwiceIntoTheDefaultDrain(t *testing.T) {
 		target.Leave(5 * time.Minute) // the node ignores this second drain, but the kit ends its process afterwards
 		w.RunUntil(func() bool { return !target.Up() }, 5*time.Minute)
 		m.toStop = 0
-		at := slices.IndexFunc(m.runs, func(run *meterRun) bool { return run.system == system && run.id.Token > m.runs[0].id.Token })
+		at := slices.IndexFunc(m.runs, func(run *meterRun) bool {
+			return run.system == system && run.id.Token > m.runs[0].id.Token
+		})
 		w.Require("the drain waits for both actors", at >= 0 && m.runs[at].stopped, "run %d of %d", at, len(m.runs))
 		m.requireAll(time.Minute)
 		target.Restart()
@@ -82,7 +85,8 @@ func TestScenarioHandoverThatIsCutOffReplacesTheActor(t *testing.T) {
 		m.beginMove(owner)
 		w.RunFor(15 * time.Second)
 		w.Net().ClearFaults()
-		w.Require("the actor knows that it was replaced", first.stopped && first.reason == ringactor.StopReplaced, "%+v", first)
+		isTold := first.stopped && first.reason == ringactor.StopReplaced
+		w.Require("the actor knows that it was replaced", isTold, "%+v", first)
 	})
 }
 
@@ -107,7 +111,8 @@ func TestScenarioHandoverThatIsNotNoted(t *testing.T) {
 					}
 				})
 				w.RunFor(15 * time.Second)
-				w.Require("the actor knows whether a successor waits for it", first.stopped && first.reason == want[k.name], "%+v", first)
+				isTold := first.stopped && first.reason == want[k.name]
+				w.Require("the actor knows whether a successor waits for it", isTold, "%+v", first)
 				for _, n := range w.NodesWithout(owner, third) {
 					n.Restart()
 				}

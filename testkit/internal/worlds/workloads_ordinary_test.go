@@ -20,7 +20,7 @@ func init() {
 }
 
 // movingBacklog is a row in which one key of ordinary actors gets bursts of sends. That key and another one of the same
-// partition also get requests. A message takes 5 ms, and the actors' node stops after five seconds, in the second burst.
+// partition also get requests. A message takes 5 ms, and the actors' node stops after five seconds.
 type movingBacklog struct{ burst, everyTicks int }
 
 const backlogTick, backlogTicks = 45 * time.Millisecond, 300

@@ -8,9 +8,9 @@ import (
 	"unicode/utf8"
 )
 
-// A Request and the name of its message's type are many times larger than a small message. So a send to an ordinary actor
-// carries the sends after it that have the same type, in its field further_sends. Each consists of four uvarints, and
-// the bytes of the last two:
+// A Request and the name of its message's type are many times larger than a small message. So a send to an ordinary
+// actor carries the sends after it that have the same type, in its field further_sends. Each consists of these four
+// uvarints, followed by its key and its message:
 //
 //	its number minus that of the Request
 //	its age in microseconds
