@@ -162,6 +162,18 @@ func delay(call func()) float64 {
 
 func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
 
+// tableRow returns a row of the table in docs/performance.md. Each of our medians is followed by protoactor's.
+func tableRow(actors uint32, local bool, figures [2][4][]float64) string {
+	row := fmt.Sprintf("| %d | another node |", actors)
+	if local {
+		row = fmt.Sprintf("| %d | the same node |", actors)
+	}
+	for i, cell := range []string{" %.0f |", " %.0f |", " %.1f µs |", " %.1f µs |"} {
+		row += fmt.Sprintf(cell+cell, median(figures[0][i]), median(figures[1][i]))
+	}
+	return row
+}
+
 // TestRates compares Send and Request with protoactor's cluster. All members are in this process, and talk over loopback.
 func TestRates(t *testing.T) {
 	if *measureFor == 0 {
@@ -188,10 +200,7 @@ func TestRates(t *testing.T) {
 						}
 					}
 				}
-				for i, f := range figures {
-					t.Logf("%s, same node %v: %.0f sends/s, %.0f requests/s; a send takes %.1f µs, a request %.1f µs",
-						contenders[i].name, local, median(f[0]), median(f[1]), median(f[2]), median(f[3]))
-				}
+				t.Log(tableRow(count, local, figures))
 			}
 		})
 	}
