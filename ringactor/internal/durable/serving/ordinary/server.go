@@ -121,12 +121,7 @@ func (s *server) Receive(ctx actor.Context) {
 			timer.Stop()
 		}
 	case *actor.Terminated:
-		if m.Who.GetId() == s.group.GetId() {
-			s.onLeaderChanged(ctx, s.term, nil)
-			s.renewIn(ctx, retryDelay)
-		} else {
-			s.onActorStopped(ctx, m.Who)
-		}
+		s.onTerminated(ctx, m.Who)
 	case *Retire:
 		s.retire(ctx)
 	case *retireAgain:
@@ -193,6 +188,15 @@ func (s *server) Receive(ctx actor.Context) {
 		s.onRestartDue(m)
 	}
 	s.advance(ctx)
+}
+
+func (s *server) onTerminated(ctx actor.Context, who *actor.PID) {
+	if who.GetId() != s.group.GetId() {
+		s.onActorStopped(ctx, who)
+		return
+	}
+	s.onLeaderChanged(ctx, s.term, nil)
+	s.renewIn(ctx, retryDelay)
 }
 
 func (s *server) onRequest(ctx actor.Context, node uint64, request any) {
