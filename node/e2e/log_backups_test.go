@@ -271,5 +271,5 @@ func (o *savedOrders) deleteAndAdopt(point string) {
 	o.follow("--only-logs orders --config", o.to+" --at 2026-12-26T09:00:00Z", point)
 	o.run(first)
 	o.ready(first)
-	o.follow("topics create", " ID ", " "+deleted.ID+" ")
+	o.follow("topics create", "--adopt ID", "--adopt "+deleted.ID)
 }
