@@ -184,7 +184,7 @@ func (r *reference) checkOverview(t *testing.T) {
 
 // checkAliases allows an alias of an internal type only if its comment makes up for what go doc hides.
 func (r *reference) checkAliases(t *testing.T) {
-	notForApps := regexp.MustCompile(`[Aa]pps\sdon't\sneed|is not for apps;|Deprecated:`)
+	notForApps := regexp.MustCompile(`[Aa]pps\sdon't\sneed|is not for apps;`)
 	for _, d := range r.public {
 		p, declared := r.packages[d.dir], r.declarationOf(d)
 		introduction, _, _ := strings.Cut(p.Doc, "\n\n")

@@ -119,10 +119,9 @@ func TestBackupAndRecoveryByCommand(t *testing.T) {
 	if _, stderr, exit := run(t, "recover", "apply", "--config", second, "--plan", plan, "--compare", ahead); exit != cli.ExitFailure || !strings.Contains(stderr, "has more") {
 		t.Fatal(exit, stderr)
 	}
-	for _, flag := range []string{"--without-groups", "--give-up"} {
-		if _, stderr, exit := run(t, "recover", "apply", "--config", second, "--plan", plan, flag, "meta"); exit != cli.ExitFailure || !strings.Contains(stderr, "names no problem") {
-			t.Fatal(flag, exit, stderr)
-		}
+	_, stderr, exit := run(t, "recover", "apply", "--config", second, "--plan", plan, "--without-groups", "meta")
+	if exit != cli.ExitFailure || !strings.Contains(stderr, "names no problem") {
+		t.Fatal(exit, stderr)
 	}
 	if out := p.must("recover", "apply", "--config", second, "--plan", plan, "--compare", ahead, "--accept-loss"); !strings.Contains(out, "the old data is in") || !strings.Contains(out, "consumers reset") {
 		t.Fatal(out)

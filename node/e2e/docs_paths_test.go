@@ -11,18 +11,12 @@ import (
 	"testing"
 )
 
-// releasedPages are the pages to which the runbooks of a release send operators. If one moves, a
-// pointer stays behind. No released program prints the path of a page.
+// releasedPages are the pages to which the runbooks of the last release send operators.
+// No released program prints the path of a page.
 var releasedPages = []string{
 	"docs/actors/changing-an-app.md",
 	"docs/actors/crashes.md",
-	"docs/backup.md",
-	"docs/budgets.md",
-	"docs/changing-an-app.md",
 	"docs/cluster/compaction.md",
-	"docs/crashes.md",
-	"docs/disk-faults.md",
-	"docs/inspect.md",
 	"docs/operate/backup.md",
 	"docs/operate/budgets.md",
 	"docs/operate/inspect.md",
@@ -31,12 +25,7 @@ var releasedPages = []string{
 	"docs/operate/partitions.md",
 	"docs/operate/recovery.md",
 	"docs/operate/transactions.md",
-	"docs/overload.md",
-	"docs/partitions.md",
 	"docs/reference/recovery-rules.md",
-	"docs/repair.md",
-	"docs/slow-nodes.md",
-	"docs/workflow-failures.md",
 	"docs/workflows/failures.md",
 }
 
@@ -59,13 +48,13 @@ RivvenKafkaGroupsLimit RivvenKafkaNodeLimit RivvenTokensDiffer RivvenFileRefused
 RivvenRecordsHidden RivvenLedgerSearching RivvenReadersHeldBack
 `
 
-// checkPaths checks that the paths which releases have given to their users still lead somewhere, and
-// that the source names only pages that exist. checkLinks follows the pointers.
+// checkPaths checks that the paths which the last release has given to its users still lead somewhere, and
+// that the source names only pages that exist.
 func checkPaths(t *testing.T) {
 	root := repositoryRoot(t)
 	for _, page := range releasedPages {
-		if !strings.Contains(textOf(t, filepath.Join(root, page)), "](") {
-			t.Errorf("%s leads nowhere: link to the page that has replaced it", page)
+		if _, err := os.Stat(filepath.Join(root, page)); err != nil {
+			t.Errorf("the runbooks of the last release link to %s: %v", page, err)
 		}
 	}
 	sections := anchorsOf(t, filepath.Join(root, "node", "deploy", "runbooks.md"))
@@ -80,15 +69,9 @@ func checkPaths(t *testing.T) {
 			continue
 		}
 		for _, page := range paths.FindAllString(textOf(t, filepath.Join(root, file)), -1) {
-			if _, err := os.Stat(filepath.Join(root, page)); err != nil || isPointer(t, page) {
+			if _, err := os.Stat(filepath.Join(root, page)); err != nil {
 				t.Errorf("%s names %s, which has moved or is gone", file, page)
 			}
 		}
 	}
-}
-
-// isPointer reports whether a page only says where its content has moved.
-func isPointer(t *testing.T, page string) bool {
-	t.Helper()
-	return slices.Contains(releasedPages, page) && strings.HasPrefix(textOf(t, filepath.Join(repositoryRoot(t), page)), "# Moved\n")
 }

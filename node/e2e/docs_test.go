@@ -176,7 +176,7 @@ func checkLinks(t *testing.T) {
 	index := textOf(t, filepath.Join(root, "docs", "README.md"))
 	for _, page := range sourceFiles(t, ".md") {
 		name, inManual := strings.CutPrefix(page, "docs/")
-		if inManual && name != "README.md" && !isPointer(t, page) && !strings.Contains(index, "]("+name+")") {
+		if inManual && name != "README.md" && !strings.Contains(index, "]("+name+")") {
 			t.Errorf("docs/README.md has no link to %s", name)
 		}
 		file := filepath.Join(root, page)

@@ -1,7 +1,6 @@
 package joining
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -64,13 +63,6 @@ type Config struct {
 	// Report receives *Ready, and until then *Waiting each time the reasons to wait change. It receives *Ready again if the node has lost its replica while it
 	// was away, and is an observer now.
 	Report *actor.PID
-
-	// Deprecated: Use InitialState.
-	Initial func(voters []*consensus.Peer) []logstore.GroupWrite
-	// Deprecated: Use Group.
-	Meta *actor.PID
-	// Deprecated: Use PollInterval.
-	RoundInterval time.Duration
 }
 
 // Ready reports that the node belongs to a cluster: its identity is durable, and the remote sends the cluster id to peers.
@@ -95,7 +87,6 @@ func WireTypes() []proto.Message {
 // Props returns the props of the actor [actors.NameBootstrap], or an error with every fault of the config.
 // registry may be nil unless the group holds the metadata. An initial voter is then a member only while it has a replica.
 func Props(cfg Config, registry Registry) (*actor.Props, error) {
-	cfg = cfg.withEarlierNames()
 	if cfg.PollInterval == 0 {
 		cfg.PollInterval = 250 * time.Millisecond
 	}
@@ -279,13 +270,4 @@ func (b *bootstrap) reportWaiting(ctx actor.Context, why []string) {
 	}
 	b.loggedFor, b.loggedAt = why, now
 	b.log.Info("waiting to form or join a cluster", zap.Strings("for", why), zap.Duration("since", now-b.waitingSince))
-}
-
-// withEarlierNames fills the fields that are not set from the deprecated ones.
-func (c Config) withEarlierNames() Config {
-	c.Group, c.PollInterval = cmp.Or(c.Group, c.Meta), cmp.Or(c.PollInterval, c.RoundInterval)
-	if c.InitialState == nil {
-		c.InitialState = c.Initial
-	}
-	return c
 }

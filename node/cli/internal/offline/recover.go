@@ -158,11 +158,10 @@ func (a recoverCommands) apply() *cobra.Command {
 	var file, planFile string
 	var compare []string
 	var acceptLoss bool
-	var withoutGroups, giveUp []string
+	var withoutGroups []string
 	c := &cobra.Command{
 		Use: "apply --config CONFIG --plan PLAN", Short: "Step 3: make the node the first one of a new cluster, and archive its old data", Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			withoutGroups = append(withoutGroups, giveUp...)
 			plan, err := readPlan(planFile)
 			if err != nil {
 				return err
@@ -197,8 +196,6 @@ func (a recoverCommands) apply() *cobra.Command {
 	c.Flags().StringSliceVar(&compare, "compare", nil, "plans of the other nodes that are left; refuses where one of them has more")
 	c.Flags().BoolVar(&acceptLoss, "accept-loss", false, "go on although another node has more, or partitions are missing")
 	c.Flags().StringSliceVar(&withoutGroups, "without-groups", nil, "groups with a problem that the new cluster begins without; their data stays in the archive")
-	c.Flags().StringSliceVar(&giveUp, "give-up", nil, "deprecated: use --without-groups")
-	command.Must(c.Flags().MarkHidden("give-up"))
 	command.Must(c.MarkFlagRequired("plan"))
 	return c
 }

@@ -1,6 +1,0 @@
-package membership
-
-// Failed is a name of an earlier release.
-//
-// Deprecated: Use [Died].
-type Failed = Died
