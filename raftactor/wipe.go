@@ -7,8 +7,8 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
-	"github.com/hupe1980/rivven-cluster/raftactor/internal/snapshots"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
+	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
 )
 
 // wipe takes the next step of a wipe. Once the log begins after the index, the snapshot actor takes over

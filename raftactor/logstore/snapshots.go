@@ -5,7 +5,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/logbase"
 	"github.com/hupe1980/rivven-cluster/raftactor/internal/budget"
-	"github.com/hupe1980/rivven-cluster/raftactor/internal/snapshots"
+	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
 )
 
 // SnapshotRef identifies one snapshot of a group's state by Group, Index and Term. It also has the
@@ -13,9 +13,6 @@ import (
 // snapshots by it; package snapshots keeps the files. A reference with Size 0 has no file: it stands
 // for the state of a new state machine, with which every group begins.
 type SnapshotRef = logbase.SnapshotRef
-
-// MaxSnapshotRefBytes is an upper bound of an encoded reference.
-const MaxSnapshotRefBytes = logbase.MaxSnapshotRefBytes
 
 // SnapshotRefFromProto decodes and checks a reference.
 func SnapshotRefFromProto(in *logbase.Ref) (*SnapshotRef, error) {

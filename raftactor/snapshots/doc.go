@@ -9,7 +9,7 @@
 // The leader's group notes in [Sends] what it is sending, because its log must keep the entries after that.
 //
 // A file becomes visible when it is complete and synced, and is verified whenever it is opened. The snapshot that a group's log begins after is
-// named by a [logstore.SnapshotRef]; if its file is damaged, [Earlier] finds the snapshot to start from instead.
+// named by a [logbase.SnapshotRef]; if its file is damaged, [Earlier] finds the snapshot to start from instead.
 //
 // The actors are deterministic. File access lies behind [Files].
 package snapshots

@@ -4,14 +4,14 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
+	"github.com/hupe1980/rivven-cluster/internal/disk/logbase"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
 )
 
 // A snapshot is visible after Commit, and verified when it is opened.
 func ExampleNewMemory() {
 	files := snapshots.NewMemory()
-	w, err := files.Create(logstore.SnapshotRef{Group: "meta", Index: 40, Term: 3})
+	w, err := files.Create(logbase.SnapshotRef{Group: "meta", Index: 40, Term: 3})
 	if err != nil {
 		fmt.Println(err)
 		return

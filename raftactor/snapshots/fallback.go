@@ -3,13 +3,18 @@ package snapshots
 import (
 	"fmt"
 
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
+	"github.com/hupe1980/rivven-cluster/internal/disk/logbase"
 )
+
+// Log is the part of logstore.Reader that [Earlier] needs.
+type Log interface {
+	Term(group string, index uint64) (uint64, error)
+}
 
 // Earlier returns the snapshot from which a group starts if the file of the given one is damaged or missing: the newest intact snapshot before
 // it whose following entries are all still in the log. That snapshot and those entries lead to the same state. It returns an error that wraps
 // ErrNotFound if there is none.
-func Earlier(files Reader, log logstore.Reader, unreadable *logstore.SnapshotRef) (*logstore.SnapshotRef, error) {
+func Earlier(files Reader, log Log, unreadable *logbase.SnapshotRef) (*logbase.SnapshotRef, error) {
 	refs, err := files.List(unreadable.Group)
 	if err != nil {
 		return nil, err

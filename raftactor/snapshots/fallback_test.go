@@ -6,25 +6,24 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore/storetest"
+	"github.com/hupe1980/rivven-cluster/internal/disk/logbase"
 )
 
-func TestEarlierSnapshotMustContinueInTheLog(t *testing.T) {
-	files, log := NewMemory(), logstore.NewMemory(logstore.Identity{NodeID: 1})
-	submit := func(w logstore.GroupWrite) {
-		t.Helper()
-		log.Attach(func(d logstore.Completion) {
-			if d.Err != nil || len(d.Refused) > 0 {
-				t.Fatalf("%+v", d)
-			}
-		})
-		log.Submit([]logstore.GroupWrite{w}, 1)
+// compactedLog has the entries 21 to 50, all of term 3, and knows the term of entry 20.
+type compactedLog struct{}
+
+func (compactedLog) Term(_ string, index uint64) (uint64, error) {
+	if index < 20 || index > 50 {
+		return 0, errors.New("the log lacks the entry")
 	}
-	submit(logstore.GroupWrite{Group: "meta", Entries: storetest.Entries(1, 3, 50, 10)})
-	put := func(index, term uint64) logstore.SnapshotRef {
+	return 3, nil
+}
+
+func TestEarlierSnapshotMustContinueInTheLog(t *testing.T) {
+	files, log := NewMemory(), compactedLog{}
+	put := func(index, term uint64) logbase.SnapshotRef {
 		t.Helper()
-		w, err := files.Create(logstore.SnapshotRef{Group: "meta", Index: index, Term: term, ConfState: &raftpb.ConfState{Voters: []uint64{1}}})
+		w, err := files.Create(logbase.SnapshotRef{Group: "meta", Index: index, Term: term, ConfState: &raftpb.ConfState{Voters: []uint64{1}}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -40,7 +39,6 @@ func TestEarlierSnapshotMustContinueInTheLog(t *testing.T) {
 	}
 	put(35, 2) // of another term
 	newest := put(40, 3)
-	submit(logstore.GroupWrite{Group: "meta", Snapshot: &newest, Compact: 20})
 
 	unreadable := &newest
 	for _, want := range []uint64{30, 20} {

@@ -8,7 +8,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
+	"github.com/hupe1980/rivven-cluster/internal/disk/logbase"
 )
 
 // catchUpTime is how long the log is kept for a follower that has received a snapshot. A follower that is slower than the clients' writes needs another snapshot in any case.
@@ -24,7 +24,7 @@ type Sends struct {
 type Sending struct {
 	Token   uint64 // of the request to the snapshot actor
 	Term    uint64 // of the leader
-	Ref     *logstore.SnapshotRef
+	Ref     *logbase.SnapshotRef
 	Message *raftpb.Message // follows the data
 	Percent atomic.Uint32   // see Send
 }

@@ -24,7 +24,7 @@ var deterministic = []string{
 var exempt = []string{
 	"actors/live/**", "actors/goroutine.go", // clocks, random sources and waiting of the real world
 	"remote/internal/quictransport/**", "remote/certs/**", "internal/text/keyfile/**", // behind the seam of transports
-	"raftactor/logstore/bolt*.go", "raftactor/internal/snapshots/directory.go", // behind logstore.Store and the seam of snapshots
+	"raftactor/logstore/bolt*.go", "raftactor/snapshots/directory.go", // behind logstore.Store and the seam of snapshots
 	"raftactor/logstore/journal/**",                                                                     // behind logstore.Store too
 	"internal/disk/boltfile/**", "internal/disk/filesystem/**", "internal/disk/checkpoint/statefile/**", // behind logstore.Store and checkpoint.Disk
 	"internal/backups/bucket/directory.go", "internal/backups/bucket/outage.go", // behind bucket.Bucket
