@@ -71,8 +71,6 @@ func readReference(t *testing.T) *reference {
 			return err
 		case entry.IsDir() && slices.Contains([]string{".git", ".ci", "testdata", "vendor", "versus"}, entry.Name()):
 			return fs.SkipDir
-		case name == "ringactor/durable/durable.pb.go": // generated aliases of the runtime's own records
-			return nil
 		case path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") || strings.HasSuffix(name, "_vtproto.pb.go"):
 			return nil
 		}

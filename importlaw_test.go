@@ -39,7 +39,7 @@ var rules = []rule{
 	{"testkit/...", "node/cli/...", "the kit simulates nodes, not the command line"},
 	{"testkit/world testkit/await", "ours !actors !internal/pacing/...", "the tests of every package use them"},
 	{"node/client/... node/coord node/internal/locks/coordapi node/internal/locks/coordwire", "node actors/... !actors/inspection raftactor/... swimactor/... ringactor/... remote", "programs that only use the HTTP API don't link a node"},
-	{"node/raftnode node/swimnode node/internal/part node/internal/wiring node/internal/raftwiring node/internal/swimwiring node/internal/joining node/internal/datadir", "node node/config node/bootstrap node/recovery ringactor/... !ringactor/ring actors/partition", "a program without a full node links neither partitions nor their configuration"},
+	{"node/raftnode node/swimnode node/internal/part node/internal/wiring node/internal/raftwiring node/internal/swimwiring node/internal/joining node/internal/datadir", "node node/config node/internal/joining/registry node/recovery ringactor/... !ringactor/ring actors/partition", "a program without a full node links neither partitions nor their configuration"},
 
 	// The two halves of ringactor. All that the first half may import of ringactor belongs to it, so it has no indirect way either.
 	{

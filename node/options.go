@@ -15,7 +15,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
 	"github.com/hupe1980/rivven-cluster/internal/process/crashes"
-	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/node/internal/backup"
 	"github.com/hupe1980/rivven-cluster/node/internal/statewiring"
@@ -94,15 +93,23 @@ type Limits struct {
 	FormAloneAfter time.Duration
 }
 
+// A SmallFile is read and written as a whole.
+type SmallFile interface {
+	// Read returns no bytes if nothing was written yet.
+	Read() ([]byte, error)
+	// Write replaces the content atomically. It is durable when Write returns.
+	Write(b []byte) error
+}
+
 // Storage contains everything that a node keeps between restarts.
 type Storage struct {
 	Store logstore.Store
 	Files snapshots.Files
 	// Generations stores the generations of the peers' data directories; nil keeps them in memory.
-	Generations bootstrap.GenerationsFile
+	Generations SmallFile
 	// KnownMembers stores the addresses of members, so that the node finds its cluster after it has
 	// lost the content of Store; nil stores none.
-	KnownMembers bootstrap.GenerationsFile
+	KnownMembers SmallFile
 	// ResetKey lets peers detect after a restart that their connections to this node are gone.
 	ResetKey [32]byte
 

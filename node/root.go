@@ -15,9 +15,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/process/lifetime"
 	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/node/access"
-	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/events"
 	"github.com/hupe1980/rivven-cluster/node/internal/backup"
+	"github.com/hupe1980/rivven-cluster/node/internal/joining"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafkalink"
 	"github.com/hupe1980/rivven-cluster/node/internal/repair"
 	"github.com/hupe1980/rivven-cluster/node/internal/swimwiring"
@@ -44,7 +44,7 @@ type root struct {
 	audit            *access.Audit    // may be nil
 	history          *events.History  // for the admin API; nil without it
 	members          membership.View
-	generations      *bootstrap.Generations // generations of the peers' data directories
+	generations      *joining.Generations // generations of the peers' data directories
 	refusals, loads  *eventstream.Subscription
 	clusterMembers   *actors.Members // nodes whose messages are accepted; nil without a Raft group: then every node with a certificate is accepted
 	drainingNodes    actors.Members  // as the metadata says
@@ -70,9 +70,9 @@ func (r *root) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *actor.Started:
 		r.start(ctx)
-	case *bootstrap.Waiting:
+	case *joining.Waiting:
 		r.publish(func(f *nodeState) { f.waitingFor = m.For })
-	case *bootstrap.Ready:
+	case *joining.Ready:
 		if r.spawned {
 			r.replaceGroup(ctx, m.ObservedReplicas)
 			return
@@ -211,7 +211,7 @@ func (r *root) open(ctx actor.Context) error {
 			return err
 		}
 	} else {
-		ctx.Send(ctx.Self(), &bootstrap.Ready{ClusterID: r.identity.ClusterID})
+		ctx.Send(ctx.Self(), &joining.Ready{ClusterID: r.identity.ClusterID})
 	}
 	for _, warning := range r.node.cfg.Warnings() {
 		r.log.Warn(warning)
@@ -220,7 +220,7 @@ func (r *root) open(ctx actor.Context) error {
 }
 
 // onReady builds the second half of the supervision tree: the actors that need a cluster. Each comes after those that it uses.
-func (r *root) onReady(ctx actor.Context, m *bootstrap.Ready) {
+func (r *root) onReady(ctx actor.Context, m *joining.Ready) {
 	r.identity = r.storage.Store.Identity() // the join may have raised the generation
 	r.identity.ClusterID, r.observedReplicas = m.ClusterID, m.ObservedReplicas
 	if r.node.opts.components.ring {

@@ -6,9 +6,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/process/lifetime"
 	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
-	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/internal/backup"
 	"github.com/hupe1980/rivven-cluster/node/internal/checkup"
+	"github.com/hupe1980/rivven-cluster/node/internal/joining"
 	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordinator"
 	"github.com/hupe1980/rivven-cluster/node/internal/repair"
 	"github.com/hupe1980/rivven-cluster/node/internal/survey"
@@ -33,7 +33,7 @@ func WireTypes() map[string][]proto.Message {
 		actors.NameRemote:       nil,
 		actors.NameStore:        nil,
 		actors.NameAttempts:     nil,
-		actors.NameBootstrap:    bootstrap.WireTypes(),
+		actors.NameBootstrap:    joining.WireTypes(),
 		actors.NameSnapshots:    snapshots.WireTypes(),
 		backup.Name:             backup.WireTypes(),
 		actors.NameSwim:         swimactor.WireTypes(),

@@ -4,7 +4,7 @@ import (
 	"strconv"
 
 	"github.com/hupe1980/rivven-cluster/internal/process/crashes"
-	"github.com/hupe1980/rivven-cluster/node/bootstrap"
+	"github.com/hupe1980/rivven-cluster/node"
 )
 
 // crashNotes is the file in which a node notes the work that it runs. A power failure keeps all of it, which is
@@ -16,14 +16,14 @@ type crashNotes struct {
 
 // smallFiles is how package node gets the file.
 type smallFiles struct {
-	bootstrap.GenerationsFile
+	node.SmallFile
 	notes crashes.File
 }
 
 func (f smallFiles) CrashNotes() crashes.File { return f.notes }
 
 func (n *Node) smallFiles() smallFiles {
-	files := smallFiles{GenerationsFile: n.disk.SmallFile()}
+	files := smallFiles{SmallFile: n.disk.SmallFile()}
 	if n.world.scenario.notesCrashes {
 		files.notes = openNotes{n, n.host.Life()}
 	}

@@ -81,8 +81,10 @@ func (a *aim) reached(e Event) bool {
 		if !ok {
 			return a.wanted == proposed && a.chaos.world.calls == nil
 		}
-		if slices.ContainsFunc(entry.GetAnswered(), func(x *durable.Answered) bool { return len(x.GetReplies()) > 1 }) {
-			a.batch = e
+		for _, answered := range entry.GetAnswered() {
+			if len(answered.GetReplies()) > 1 {
+				a.batch = e
+			}
 		}
 		behindAnother := entry.GetBase() != 0 && !a.chaos.world.observed.entries[entry.GetBase()]
 		return a.wanted == proposed || a.wanted == pipelined && behindAnother

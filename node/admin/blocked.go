@@ -13,8 +13,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
-	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/joining"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -22,13 +22,13 @@ import (
 const maxReason = 255
 
 func (s blockHandlers) listBlocked(_ http.ResponseWriter, r *http.Request) (*client.Blocked, error) {
-	entries, err := s.keys.All(r.Context(), bootstrap.BlockedPrefix)
+	entries, err := s.keys.All(r.Context(), joining.BlockedPrefix)
 	if err != nil {
 		return nil, err
 	}
 	out := client.Blocked{Nodes: []client.BlockedNode{}}
 	for _, e := range entries {
-		if node, ok := bootstrap.BlockedNode(e.Key); ok {
+		if node, ok := joining.BlockedNode(e.Key); ok {
 			out.Nodes = append(out.Nodes, client.BlockedNode{ID: node, Reason: string(e.Value)})
 		}
 	}
@@ -50,7 +50,7 @@ func (s blockHandlers) blockNode(_ http.ResponseWriter, r *http.Request, node ui
 	if err := s.server().removeReplicas(r.Context(), node); err != nil {
 		return nil, err
 	}
-	if _, err := backend.Propose[*metadata.ConfigChanged](r.Context(), s.backend, &metadata.SetConfig{Key: bootstrap.BlockedKey(node), Value: []byte(reason)}); err != nil {
+	if _, err := backend.Propose[*metadata.ConfigChanged](r.Context(), s.backend, &metadata.SetConfig{Key: joining.BlockedKey(node), Value: []byte(reason)}); err != nil {
 		return nil, err
 	}
 	s.log.Info("node blocked", zap.Uint64("node_id", node), zap.String("reason", reason), zap.String("client", r.RemoteAddr))
@@ -58,7 +58,7 @@ func (s blockHandlers) blockNode(_ http.ResponseWriter, r *http.Request, node ui
 }
 
 func (s blockHandlers) unblockNode(_ http.ResponseWriter, r *http.Request, node uint64) (none, error) {
-	changed, err := backend.Propose[*metadata.ConfigChanged](r.Context(), s.backend, &metadata.SetConfig{Key: bootstrap.BlockedKey(node), Delete: true})
+	changed, err := backend.Propose[*metadata.ConfigChanged](r.Context(), s.backend, &metadata.SetConfig{Key: joining.BlockedKey(node), Delete: true})
 	if err != nil {
 		return nil, err
 	}

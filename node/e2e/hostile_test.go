@@ -26,8 +26,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/node"
-	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/joining"
 	"github.com/hupe1980/rivven-cluster/remote"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -91,7 +91,7 @@ func (c *cluster) arrived(i *intruder, address string) {
 	c.until(address+" answers the intruder", 30*time.Second, func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 		defer cancel()
-		_, err := live.Ask(ctx, i.system, actor.NewPID(address, actors.NameBootstrap), &bootstrap.ConfirmMember{NodeId: 1})
+		_, err := live.Ask(ctx, i.system, actor.NewPID(address, actors.NameBootstrap), &joining.ConfirmMember{NodeId: 1})
 		return err
 	})
 }

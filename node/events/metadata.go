@@ -8,9 +8,9 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/configkeys"
+	"github.com/hupe1980/rivven-cluster/node/internal/joining"
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -118,7 +118,7 @@ func eventOf(index uint64, command, result proto.Message) (client.Event, bool) {
 
 func configEvent(c client.ConfigEvent) client.Event {
 	deleted := c.Type == client.ConfigDelete
-	if node, ok := bootstrap.BlockedNode(c.Key); ok {
+	if node, ok := joining.BlockedNode(c.Key); ok {
 		if deleted {
 			return client.Event{Type: client.EventNodeUnblocked, Node: node, Message: fmt.Sprintf("node %d may join again", node)}
 		}

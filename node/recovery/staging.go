@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/internal/datadir"
+	"github.com/hupe1980/rivven-cluster/node/internal/joining"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/members"
@@ -113,7 +113,7 @@ func (st *staging) addSnapshot(ref *logstore.SnapshotRef, data io.Reader) error 
 
 // writeIdentity makes the staged state that of a new cluster with a single node.
 func (st *staging) writeIdentity(formerVoters int) (*NewCluster, error) {
-	id, err := bootstrap.SuccessorIdentity(st.store.Identity(), st.target.ClusterName, st.target.Address, formerVoters)
+	id, err := joining.SuccessorIdentity(st.store.Identity(), st.target.ClusterName, st.target.Address, formerVoters)
 	if err != nil {
 		return nil, err
 	}

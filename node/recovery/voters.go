@@ -6,7 +6,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/node/bootstrap"
+	"github.com/hupe1980/rivven-cluster/node/internal/joining"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/raftactor/members"
 )
@@ -47,7 +47,7 @@ func votersAfter(voters, learners []raftactor.Peer, changes []*raftpb.Entry) []r
 // formerVoters returns how many voters the metadata of the old cluster had, or was meant to have.
 func (s *dataDirectory) formerVoters(p *Plan) int {
 	meta, _ := p.group(actors.GroupMeta)
-	initial, err := bootstrap.ParseConfiguration(s.store.Identity().InitialConfig)
+	initial, err := joining.ParseConfiguration(s.store.Identity().InitialConfig)
 	if err != nil { // a recovery needs nothing else of it
 		return len(meta.LastVoters())
 	}

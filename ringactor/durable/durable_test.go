@@ -14,8 +14,13 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/fixture"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/replica"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/items"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
 
 var add durable.Handler = fixture.Add[*durable.Turn]
@@ -24,7 +29,7 @@ func firstEntry() *durable.Entry {
 	return &durable.Entry{
 		Id: 7, Term: 2,
 		Keys:  []*durable.Key{{Key: "a", State: []byte("x")}, {Key: "b", State: []byte("y")}},
-		Added: []*durable.Reminder{{Id: &durable.ReminderID{Number: 1}, Key: "a"}, {Id: &durable.ReminderID{Number: 2}, Key: "c"}},
+		Added: []*reminders.Reminder{{Id: &reminders.ReminderID{Number: 1}, Key: "a"}, {Id: &reminders.ReminderID{Number: 2}, Key: "c"}},
 		Items: []*items.Change{{Key: "a", Collection: "tags", Writes: []*items.Write{{Name: []byte("n"), Value: []byte("v")}}}},
 	}
 }
@@ -118,11 +123,11 @@ func TestNewTurnRecordsWhatAHandlerDoes(t *testing.T) {
 // Logs and other nodes know a message by its name, wherever its Go type is declared.
 func TestMessagesKeepTheirTypeURLs(t *testing.T) {
 	for name, m := range map[string]proto.Message{
-		"Answer": &durable.Answer{}, "Answered": &durable.Answered{}, "Clock": &durable.Clock{}, "Entry": &durable.Entry{},
+		"Answer": &replies.Answer{}, "Answered": &replies.Answered{}, "Clock": &entry.Clock{}, "Entry": &durable.Entry{},
 		"GetInfo": &durable.GetInfo{}, "Held": &durable.Held{}, "Hold": &durable.Hold{}, "Info": &durable.Info{}, "Key": &durable.Key{},
-		"Redirect": &durable.Redirect{}, "Reminder": &durable.Reminder{}, "ReminderID": &durable.ReminderID{},
-		"Replies": &durable.Replies{}, "Reply": &durable.Reply{}, "Request": &durable.Request{}, "RequestID": &durable.RequestID{},
-		"Requests": &durable.Requests{}, "Session": &durable.Session{}, "SnapshotEnd": &durable.SnapshotEnd{},
+		"Redirect": &protocol.Redirect{}, "Reminder": &reminders.Reminder{}, "ReminderID": &reminders.ReminderID{},
+		"Replies": &protocol.Replies{}, "Reply": &protocol.Reply{}, "Request": &protocol.Request{}, "RequestID": &durable.RequestID{},
+		"Requests": &protocol.Requests{}, "Session": &replies.Session{}, "SnapshotEnd": &replica.SnapshotEnd{},
 	} {
 		if got, want := consensus.Pack(m).GetTypeUrl(), "type.googleapis.com/rivven.durable.v1."+name; got != want {
 			t.Errorf("%T has the type URL %s, want %s", m, got, want)

@@ -54,7 +54,7 @@ func Props(cfg Config) *actor.Props {
 }
 
 // WireTypes returns the messages that a server accepts from other nodes.
-func WireTypes() []proto.Message { return []proto.Message{&Requests{}, &protocol.Inherit{}} }
+func WireTypes() []proto.Message { return []proto.Message{&protocol.Requests{}, &protocol.Inherit{}} }
 
 // Replica holds the state that this node's replica of a partition has applied. The server of the
 // partition reads it. Safe for concurrent use.

@@ -10,7 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
-	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -29,15 +29,15 @@ func BenchmarkRequest(b *testing.B) {
 				b.Fatal(err)
 			}
 			server := actor.PropsFromFunc(func(ctx actor.Context) {
-				m, ok := ctx.Message().(*durable.Requests)
+				m, ok := ctx.Message().(*protocol.Requests)
 				switch {
 				case !ok:
 				case m.GetTerm() == 0:
-					ctx.Respond(&durable.Redirect{Group: "cart.7.0", Term: 1, Leader: &consensus.Peer{NodeId: 1}})
+					ctx.Respond(&protocol.Redirect{Group: "cart.7.0", Term: 1, Leader: &consensus.Peer{NodeId: 1}})
 				default:
-					replies := &durable.Replies{Group: "cart.7.0", Stream: m.GetStream()}
+					replies := &protocol.Replies{Group: "cart.7.0", Stream: m.GetStream()}
 					for _, q := range m.GetRequests() {
-						replies.Replies = append(replies.Replies, &durable.Reply{Number: q.GetNumber(), Message: q.GetMessage()})
+						replies.Replies = append(replies.Replies, &protocol.Reply{Number: q.GetNumber(), Message: q.GetMessage()})
 					}
 					ctx.Respond(replies)
 				}

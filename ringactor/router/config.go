@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/pubsub"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/router/internal/relaypb"
 )
@@ -85,7 +85,7 @@ func Props(cfg Config) (*actor.Props, error) {
 
 // WireTypes returns the messages that the router accepts from other nodes.
 func WireTypes() []proto.Message {
-	return append(pubsub.WireTypes(), &durable.Replies{}, &durable.Redirect{}, &relaypb.Relayed{}, &actor.DeadLetterResponse{})
+	return append(pubsub.WireTypes(), &protocol.Replies{}, &protocol.Redirect{}, &relaypb.Relayed{}, &actor.DeadLetterResponse{})
 }
 
 // Table tells the router where kinds are. The partition manager sends it after each change. Local message.

@@ -8,7 +8,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
 
 // In a planned move, the server of ordinary actors passes its mailboxes on to its successor. The router then only has to
@@ -26,7 +26,7 @@ func (p *partitionRoute) followHandover(node uint64) {
 
 // onHandedOverReplies takes the replies to requests that were handed over. The node that got such a request may answer
 // it, and so may any that runs its kind.
-func (r *router) onHandedOverReplies(ctx actor.Context, node uint64, m *durable.Replies) {
+func (r *router) onHandedOverReplies(ctx actor.Context, node uint64, m *protocol.Replies) {
 	if len(r.handedOver) == 0 || m.GetIncarnation() != r.cfg.Incarnation {
 		return
 	}
@@ -47,7 +47,7 @@ func (r *router) onHandedOverReplies(ctx actor.Context, node uint64, m *durable.
 }
 
 // extend gives a request with the default timeout more time, once. q may be nil.
-func (r *router) extend(ctx actor.Context, q *request, reply *durable.Reply) {
+func (r *router) extend(ctx actor.Context, q *request, reply *protocol.Reply) {
 	if q == nil || !q.defaultTimeout {
 		return
 	}

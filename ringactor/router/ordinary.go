@@ -9,7 +9,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
-	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/ordinary"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
@@ -35,7 +34,7 @@ type abandon struct {
 }
 
 // addSend puts a small message without a sender into the send before it. It reports false if q needs its own request.
-func (p *partitionRoute) addSend(last *durable.Request, q *request, now time.Duration) bool {
+func (p *partitionRoute) addSend(last *protocol.Request, q *request, now time.Duration) bool {
 	switch {
 	case !p.isOrdinary, p.r.level < featurelevel.Handovers:
 		return false
@@ -122,7 +121,7 @@ func (r *router) onExited(ctx actor.Context, node uint64) {
 }
 
 // onOrdinaryReplies accepts replies of any stream, because a request is delivered only once.
-func (p *partitionRoute) onOrdinaryReplies(ctx actor.Context, node uint64, m *durable.Replies) {
+func (p *partitionRoute) onOrdinaryReplies(ctx actor.Context, node uint64, m *protocol.Replies) {
 	if m.GetIncarnation() != p.r.cfg.Incarnation {
 		return
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
-	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/watch"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/overloadreport"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
@@ -127,7 +126,7 @@ func (p *partitionRoute) send(ctx actor.Context) {
 			return
 		}
 		p.position++
-		p.transmit(ctx, &traced, &durable.Requests{
+		p.transmit(ctx, &traced, &protocol.Requests{
 			Incarnation: p.r.cfg.Incarnation, Term: p.term, Stream: p.stream, Position: p.position,
 			Answered: p.answered(), Requests: batch, ClockUs: now.Microseconds(),
 		})
@@ -135,8 +134,8 @@ func (p *partitionRoute) send(ctx actor.Context) {
 }
 
 // nextBatch returns the requests of the next message, and adds their traces.
-func (p *partitionRoute) nextBatch(traced *actors.Traces, now time.Duration) []*durable.Request {
-	var batch []*durable.Request
+func (p *partitionRoute) nextBatch(traced *actors.Traces, now time.Duration) []*protocol.Request {
+	var batch []*protocol.Request
 	bytes, maxBytes := 0, p.r.low.Int(lowered.RequestsBytes, maxBatchBytes)
 	for ; p.next < len(p.open) && p.next < p.r.low.Int(lowered.RequestsInFlight, maxInFlight); p.next++ {
 		q := p.open[p.next]
@@ -156,7 +155,7 @@ func (p *partitionRoute) nextBatch(traced *actors.Traces, now time.Duration) []*
 	}
 	for _, q := range p.deliveries { // the limits have held them back
 		if p.isToBeSent(q, now) {
-			return []*durable.Request{p.markSent(q, traced, now)}
+			return []*protocol.Request{p.markSent(q, traced, now)}
 		}
 	}
 	for _, q := range p.passing(now) {
@@ -174,13 +173,13 @@ func (p *partitionRoute) isToBeSent(q *request, now time.Duration) bool {
 }
 
 // markSent returns a request as it goes into the present stream.
-func (p *partitionRoute) markSent(q *request, traced *actors.Traces, now time.Duration) *durable.Request {
+func (p *partitionRoute) markSent(q *request, traced *actors.Traces, now time.Duration) *protocol.Request {
 	left := q.deadline - now
 	timeoutMs := uint64(max(left-min(p.roundTrip, left/2), 0).Milliseconds()) + 1
 	if p.isOrdinary && q.sender == nil {
 		timeoutMs = 0
 	}
-	sent := &durable.Request{
+	sent := &protocol.Request{
 		Number: q.number, Key: q.key, Message: q.content, Id: q.id, IdOnlyForChanges: q.idOnlyForChanges, TimeoutMs: timeoutMs, Modulus: q.modulus,
 		Baggage: q.trace.Baggage(), Principal: q.principal,
 		AgeUs: q.ageUs(now),
@@ -239,7 +238,7 @@ func (p *partitionRoute) connect(ctx actor.Context, leader *consensus.Peer, term
 	p.send(ctx)
 }
 
-func (p *partitionRoute) onReplies(ctx actor.Context, node uint64, m *durable.Replies) {
+func (p *partitionRoute) onReplies(ctx actor.Context, node uint64, m *protocol.Replies) {
 	if p.isOrdinary {
 		p.onOrdinaryReplies(ctx, node, m)
 		return
@@ -305,7 +304,7 @@ func (p *partitionRoute) isCurrent(node, stream uint64) bool {
 }
 
 // answerOf returns what the caller receives.
-func answerOf(reply *durable.Reply) proto.Message {
+func answerOf(reply *protocol.Reply) proto.Message {
 	switch {
 	case reply.GetFailed().GetCode() == partition.CodeRequestIDReused:
 		return withFirstReply(reply)
@@ -326,8 +325,8 @@ func answerOf(reply *durable.Reply) proto.Message {
 }
 
 // withFirstReply returns the refusal of a reused request id, with the reply to the first request.
-func withFirstReply(reply *durable.Reply) *partition.Failed {
-	if unusable, ok := answerOf(&durable.Reply{Message: reply.GetMessage()}).(*partition.Failed); ok {
+func withFirstReply(reply *protocol.Reply) *partition.Failed {
+	if unusable, ok := answerOf(&protocol.Reply{Message: reply.GetMessage()}).(*partition.Failed); ok {
 		return failed(unusable.GetCode(), "its id was used with another input, for which %s", unusable.GetMessage())
 	}
 	refusal := proto.CloneOf(reply.GetFailed()) // the leader may keep the reply
@@ -371,7 +370,7 @@ func (p *partitionRoute) dequeue(ctx actor.Context, answered *request, now time.
 }
 
 // onRedirect handles the refusal of a stream, or the message of a new leader to routers that look for one.
-func (p *partitionRoute) onRedirect(ctx actor.Context, node uint64, m *durable.Redirect) {
+func (p *partitionRoute) onRedirect(ctx actor.Context, node uint64, m *protocol.Redirect) {
 	if m.GetStream() == 0 {
 		p.onProbed(ctx, node, m.GetTerm(), m.GetLeader())
 		return

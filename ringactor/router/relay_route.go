@@ -9,7 +9,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/router/internal/relaypb"
 )
 
@@ -34,7 +34,7 @@ type relayRoute struct {
 func (p *partitionRoute) nextHop() uint64 { return cmp.Or(p.relay.via, p.leader.GetNodeId()) }
 
 // transmit sends a message of the stream.
-func (p *partitionRoute) transmit(ctx actor.Context, traced *actors.Traces, m *durable.Requests) {
+func (p *partitionRoute) transmit(ctx actor.Context, traced *actors.Traces, m *protocol.Requests) {
 	if p.relay.via == 0 {
 		message := traced.Envelope(m)
 		message.Sender = ctx.Self()
@@ -57,7 +57,7 @@ func (p *partitionRoute) probeThrough(ctx actor.Context, via, leader uint64) {
 	if !slices.Contains(p.relay.asked, via) {
 		p.relay.asked = append(p.relay.asked, via)
 	}
-	probe := &relaypb.Relayed{Group: p.group, To: leader, Requests: &durable.Requests{Term: noTerm}}
+	probe := &relaypb.Relayed{Group: p.group, To: leader, Requests: &protocol.Requests{Term: noTerm}}
 	p.r.sendToRouter(ctx, via, &actor.MessageEnvelope{Message: probe})
 }
 
@@ -80,7 +80,7 @@ func (p *partitionRoute) onRelayedAnswer(ctx actor.Context, via uint64, m *relay
 }
 
 // onLeaderReached is called when a server has said through a relay that it leads.
-func (p *partitionRoute) onLeaderReached(ctx actor.Context, via uint64, m *durable.Redirect) {
+func (p *partitionRoute) onLeaderReached(ctx actor.Context, via uint64, m *protocol.Redirect) {
 	switch {
 	case p.leader != nil && via == p.relay.via && m.GetTerm() == p.term:
 		p.onLeaderAlive(ctx)

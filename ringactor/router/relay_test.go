@@ -11,7 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
-	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/router/internal/relaypb"
 )
 
@@ -63,7 +63,7 @@ func TestOlderNodesGetNoRelayedMessages(t *testing.T) {
 func TestOnlyReplicasRelay(t *testing.T) {
 	for relay, effects := range map[int]int{2: 1, 5: 0} {
 		w, _ := cutWorld(t)
-		requests := &durable.Requests{Term: 1, Stream: 1, Position: 1, Requests: []*durable.Request{{Number: 1, Key: "a", Message: consensus.Pack(wrapperspb.String("x"))}}}
+		requests := &protocol.Requests{Term: 1, Stream: 1, Position: 1, Requests: []*protocol.Request{{Number: 1, Key: "a", Message: consensus.Pack(wrapperspb.String("x"))}}}
 		w.nodes[relay-1].system.Root.Send(actor.NewPID("n1:1", actors.NameRouter), &relaypb.Relayed{Group: "cart.7.0", From: 4, Requests: requests})
 		w.run(time.Second)
 		if got := w.groups["cart.7.0"].effects; len(got) != effects {
@@ -79,7 +79,7 @@ func TestOnlyTheRelayThatWasAskedAnswers(t *testing.T) {
 	c.request("cart", "a", wrapperspb.String("x"))
 	w.run(time.Second)
 	for stream := range uint64(10) {
-		replies := &durable.Replies{Stream: stream, Replies: []*durable.Reply{{Number: 1}}}
+		replies := &protocol.Replies{Stream: stream, Replies: []*protocol.Reply{{Number: 1}}}
 		w.nodes[2].system.Root.Send(actor.NewPID("n4:1", actors.NameRouter), &relaypb.Relayed{Group: "cart.7.0", From: 1, Replies: replies})
 	}
 	w.run(5 * time.Second)

@@ -48,7 +48,7 @@ type request struct {
 	id        []byte                // see [WithRequestID]
 	timeout   time.Duration         // 0: [DefaultTimeout]
 	ofRuntime *protocol.ToPartition // nil for the requests of apps
-	modulus   uint32                // see durable.Request
+	modulus   uint32                // see protocol.Request
 
 	idOnlyForChanges bool // see [WithFirstAttemptID]
 	defaultTimeout   bool // the caller has named no timeout

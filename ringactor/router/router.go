@@ -17,7 +17,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/internal/status/vitals"
-	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/pubsub"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/watch"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
@@ -184,13 +183,13 @@ func (r *router) onPeerDown(ctx actor.Context, m *actors.PeerDown) {
 // onAnswer handles a message of a partition's server.
 func (r *router) onAnswer(ctx actor.Context, node uint64, message any) {
 	switch m := message.(type) {
-	case *durable.Replies:
+	case *protocol.Replies:
 		if p := r.groups[m.GetGroup()]; p != nil {
 			p.onReplies(ctx, node, m)
 		} else {
 			r.onHandedOverReplies(ctx, node, m)
 		}
-	case *durable.Redirect:
+	case *protocol.Redirect:
 		if p := r.groups[m.GetGroup()]; p != nil {
 			p.onRedirect(ctx, node, m)
 		}

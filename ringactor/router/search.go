@@ -9,7 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
-	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
 
 const (
@@ -117,9 +117,9 @@ func (p *partitionRoute) probe(ctx actor.Context, node uint64) {
 		server = actor.NewPID(address, id)
 	}
 	p.search.asked = append(p.search.asked, node)
-	actors.Ask(ctx, server, &durable.Requests{Incarnation: p.r.cfg.Incarnation}, probeTimeout, func(res any, _ error) {
+	actors.Ask(ctx, server, &protocol.Requests{Incarnation: p.r.cfg.Incarnation}, probeTimeout, func(res any, _ error) {
 		p.search.asked = slices.DeleteFunc(p.search.asked, func(n uint64) bool { return n == node })
-		if answer, ok := res.(*durable.Redirect); ok && p.r.groups[p.group] == p {
+		if answer, ok := res.(*protocol.Redirect); ok && p.r.groups[p.group] == p {
 			p.onProbed(ctx, node, answer.GetTerm(), answer.GetLeader())
 		}
 	})

@@ -15,7 +15,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
-	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	sim "github.com/hupe1980/rivven-cluster/testkit/world"
@@ -111,7 +110,7 @@ func (w *world) addKind(name string, id uint64, partitions uint32, replicas int)
 	w.table.partitions[name] = nil
 	for p := range partitions {
 		record := &metadata.KindPartition{Kind: name, Partition: p}
-		g := &group{w: w, name: partition.Group{Kind: name, KindID: id, Partition: p}.Name(), term: 1, leader: w.nodes[0], answers: map[uint64]map[uint64]*durable.Reply{}}
+		g := &group{w: w, name: partition.Group{Kind: name, KindID: id, Partition: p}.Name(), term: 1, leader: w.nodes[0], answers: map[uint64]map[uint64]*protocol.Reply{}}
 		for _, n := range w.nodes[:replicas] {
 			record.Replicas = append(record.Replicas, &metadata.KindReplica{NodeId: n.id})
 			w.table.nodes[n.id].Kinds = append(w.table.nodes[n.id].Kinds, name)
@@ -163,7 +162,7 @@ func (x *wire) SendUserMessage(pid *actor.PID, message any) {
 	}
 }
 
-// group is a partition's replicated state. Its servers follow the protocol that durable.proto describes.
+// group is a partition's replicated state. Its servers follow the protocol that requests.proto describes.
 type group struct {
 	w        *world
 	name     string
@@ -172,7 +171,7 @@ type group struct {
 	replicas []*node
 
 	// What the group has committed: the answers by node and number, and the effects in their order.
-	answers map[uint64]map[uint64]*durable.Reply
+	answers map[uint64]map[uint64]*protocol.Reply
 	effects []effect
 
 	evaluated []*evaluation // by the present leader, in order, not committed yet
@@ -188,7 +187,7 @@ type effect struct {
 
 type evaluation struct {
 	effect
-	reply *durable.Reply
+	reply *protocol.Reply
 	write bool
 }
 
@@ -225,7 +224,7 @@ func (g *group) elect(n *node) {
 func (g *group) commit(n int) {
 	for _, e := range g.evaluated[:n] {
 		if g.answers[e.node] == nil {
-			g.answers[e.node] = map[uint64]*durable.Reply{}
+			g.answers[e.node] = map[uint64]*protocol.Reply{}
 		}
 		g.answers[e.node][e.number] = e.reply
 		if e.write {
@@ -241,7 +240,7 @@ func (s *server) Receive(ctx actor.Context) {
 		from, message = in.Peer.NodeID, in.Message
 	}
 	switch m := message.(type) {
-	case *durable.Requests:
+	case *protocol.Requests:
 		s.onRequests(ctx, from, m)
 	case *committed:
 		if m.term == s.g.term {
@@ -250,7 +249,7 @@ func (s *server) Receive(ctx actor.Context) {
 	}
 }
 
-func (s *server) onRequests(ctx actor.Context, from uint64, m *durable.Requests) {
+func (s *server) onRequests(ctx actor.Context, from uint64, m *protocol.Requests) {
 	g := s.g
 	if g.leader != s.n || m.GetTerm() != g.term {
 		s.redirect(ctx, m)
@@ -280,18 +279,18 @@ func (s *server) onRequests(ctx actor.Context, from uint64, m *durable.Requests)
 	}
 }
 
-func (s *server) redirect(ctx actor.Context, m *durable.Requests) {
-	answer := &durable.Redirect{Group: s.g.name, Stream: m.GetStream(), Term: s.g.term}
+func (s *server) redirect(ctx actor.Context, m *protocol.Requests) {
+	answer := &protocol.Redirect{Group: s.g.name, Stream: m.GetStream(), Term: s.g.term}
 	if s.g.leader != nil {
 		answer.Leader = &consensus.Peer{NodeId: s.g.leader.id, Address: s.g.leader.address()}
 	}
 	ctx.Respond(answer)
 }
 
-func (s *server) evaluate(ctx actor.Context, from uint64, q *durable.Request) {
+func (s *server) evaluate(ctx actor.Context, from uint64, q *protocol.Request) {
 	g := s.g
 	if g.w.rand.Float64() < g.busy {
-		s.reply(ctx, from, &durable.Reply{Number: q.GetNumber(), Failed: failed(partition.CodeBusy, "busy")})
+		s.reply(ctx, from, &protocol.Reply{Number: q.GetNumber(), Failed: failed(partition.CodeBusy, "busy")})
 		return
 	}
 	if known := g.answers[from][q.GetNumber()]; known != nil {
@@ -310,13 +309,13 @@ func (s *server) evaluate(ctx actor.Context, from uint64, q *durable.Request) {
 	}
 	e := &evaluation{effect: effect{from, q.GetNumber(), q.GetKey(), value.(*wrapperspb.StringValue).GetValue()}}
 	if e.value == "one too many" {
-		s.reply(ctx, from, protocol.Settled(&durable.Reply{Number: q.GetNumber(), Failed: failed(partition.CodeBusy, "no room")}))
+		s.reply(ctx, from, protocol.Settled(&protocol.Reply{Number: q.GetNumber(), Failed: failed(partition.CodeBusy, "no room")}))
 		return
 	}
-	e.reply = &durable.Reply{Number: q.GetNumber(), Message: consensus.Pack(wrapperspb.String("did " + e.value))}
+	e.reply = &protocol.Reply{Number: q.GetNumber(), Message: consensus.Pack(wrapperspb.String("did " + e.value))}
 	g.evaluated = append(g.evaluated, e)
 	if g.w.rand.Float64() < g.refusals {
-		e.reply = &durable.Reply{Number: q.GetNumber(), Failed: failed(partition.CodeRefused, "refused %s", e.value)}
+		e.reply = &protocol.Reply{Number: q.GetNumber(), Failed: failed(partition.CodeRefused, "refused %s", e.value)}
 		s.reply(ctx, from, e.reply)
 		return
 	}
@@ -342,11 +341,11 @@ func (s *server) onCommitted(ctx actor.Context, last *evaluation) {
 }
 
 // reply answers a request, after a late answer to one of an earlier process with the same numbers.
-func (s *server) reply(ctx actor.Context, node uint64, reply *durable.Reply) {
+func (s *server) reply(ctx actor.Context, node uint64, reply *protocol.Reply) {
 	if st := s.streams[node]; st != nil {
-		earlier := &durable.Reply{Number: reply.GetNumber(), Message: consensus.Pack(wrapperspb.String("answer to another request"))}
-		ctx.Request(st.router, &durable.Replies{Group: s.g.name, Incarnation: 1, Stream: st.id, Replies: []*durable.Reply{earlier}})
-		ctx.Request(st.router, &durable.Replies{Group: s.g.name, Incarnation: 2, Stream: st.id, Replies: []*durable.Reply{reply}})
+		earlier := &protocol.Reply{Number: reply.GetNumber(), Message: consensus.Pack(wrapperspb.String("answer to another request"))}
+		ctx.Request(st.router, &protocol.Replies{Group: s.g.name, Incarnation: 1, Stream: st.id, Replies: []*protocol.Reply{earlier}})
+		ctx.Request(st.router, &protocol.Replies{Group: s.g.name, Incarnation: 2, Stream: st.id, Replies: []*protocol.Reply{reply}})
 	}
 }
 

@@ -15,7 +15,7 @@ const module = "github.com/hupe1980/rivven-cluster"
 // deterministic lists the files that are checked.
 var deterministic = []string{
 	"node/internal/backup/**", "node/internal/survey/**", "node/internal/joining/**", "node/examples/broker/eventlog/**",
-	"actors/**", "raftactor/**", "swimactor/**", "ringactor/**", "remote/**", "node/bootstrap/**", "testkit/**",
+	"actors/**", "raftactor/**", "swimactor/**", "ringactor/**", "remote/**", "testkit/**",
 	"node/internal/repair/**", "node/internal/locks/coordinator/**", "node/coord/**", "internal/**",
 	"node/internal/checkup/**", "node/internal/kafkagroups/**", "node/internal/slowness/**", "node/internal/wipe/**", "node/internal/raftwiring/locator.go",
 }

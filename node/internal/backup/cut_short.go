@@ -24,7 +24,7 @@ var errKindsChanged = errors.New("the kinds changed while messages were held")
 // counts only if no group has failed and there is no error.
 func (c *collector) noteIndexes(ctx actor.Context, then func(failed []*group, err error)) {
 	c.cut.short = true
-	c.holdAll(ctx, c.cut.groups, durable.Hold_STEP_BEGIN, func(failed []*group) {
+	c.holdAll(ctx, c.cut.groups, durable.HoldBegin, func(failed []*group) {
 		if len(failed) > 0 {
 			then(failed, nil)
 			return
@@ -54,12 +54,12 @@ func (c *collector) endHolds(ctx actor.Context, then func(failed []*group)) {
 			first = append(first, g)
 		}
 	}
-	c.holdAll(ctx, first, durable.Hold_STEP_END, func(failed []*group) {
+	c.holdAll(ctx, first, durable.HoldEnd, func(failed []*group) {
 		if len(failed) > 0 || len(last) == 0 {
 			then(failed)
 			return
 		}
-		c.holdAll(ctx, last, durable.Hold_STEP_END, then)
+		c.holdAll(ctx, last, durable.HoldEnd, then)
 	})
 }
 

@@ -149,12 +149,8 @@ func ParseConfiguration(b []byte) (*Configuration, error) {
 	return c, c.check()
 }
 
-// SingleNodeIdentity returns the identity that makes an empty data directory the only node of a new cluster.
-func SingleNodeIdentity(id logstore.Identity, clusterName, address string) (logstore.Identity, error) {
-	return SuccessorIdentity(id, clusterName, address, 0)
-}
-
-// SuccessorIdentity is [SingleNodeIdentity] for a cluster that replaces one with formerVoters voters.
+// SuccessorIdentity returns the identity that makes an empty data directory the only node of a new cluster,
+// which replaces one with formerVoters voters.
 func SuccessorIdentity(id logstore.Identity, clusterName, address string, formerVoters int) (logstore.Identity, error) {
 	self := &Candidate{NodeId: id.NodeID, DirectoryId: id.DirectoryID[:], Address: address}
 	if err := self.check(); err != nil {

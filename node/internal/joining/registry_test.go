@@ -1,8 +1,8 @@
 package joining_test
 
 import (
-	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/internal/joining"
+	"github.com/hupe1980/rivven-cluster/node/internal/joining/registry"
 )
 
-func init() { joining.PropsWithRegistry = bootstrap.Props }
+func init() { joining.MetadataRegistry = registry.Metadata{} }

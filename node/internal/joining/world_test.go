@@ -182,7 +182,7 @@ func (n *node) start() {
 	if n.known != nil {
 		cfg.KnownMembers, cfg.FormAloneAfter = n.known, 4*time.Second
 	}
-	props, err := PropsWithRegistry(cfg)
+	props, err := Props(cfg, MetadataRegistry)
 	if err != nil {
 		n.w.t.Fatal(err)
 	}
@@ -305,5 +305,5 @@ func (x *wire) SendUserMessage(pid *actor.PID, message any) {
 func (x *wire) SendSystemMessage(*actor.PID, any) {}
 func (x *wire) Stop(*actor.PID)                   {}
 
-// PropsWithRegistry is bootstrap.Props, which tests inside this package can't import.
-var PropsWithRegistry func(Config) (*actor.Props, error)
+// MetadataRegistry is registry.Metadata, which tests inside this package can't import.
+var MetadataRegistry Registry

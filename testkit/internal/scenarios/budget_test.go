@@ -17,7 +17,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/node"
-	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/ringactor"
@@ -164,7 +163,7 @@ func TestBudgetRefusesOnlyGrowth(t *testing.T) {
 		w.Require("reads work", w.blob(0, readBlob).sum == blobBytes, "key 0")
 		w.expect("overwrites work", w.addBlob(0), nil)
 		w.expect("the metadata can't grow", w.propose(actors.GroupMeta, &metadata.SetConfig{Key: "new"}), consensus.ErrOverBudget)
-		w.expect("a node can be blocked", w.propose(actors.GroupMeta, &metadata.SetConfig{Key: bootstrap.BlockedKey(9)}), nil)
+		w.expect("a node can be blocked", w.propose(actors.GroupMeta, &metadata.SetConfig{Key: actors.ReservedPrefix + "blocked/9"}), nil)
 		for _, n := range w.View().Nodes() {
 			n.Crash(testkit.LoseUnsynced)
 			n.Restart()

@@ -205,12 +205,12 @@ func (w budgetWorld) records() (keys uint64) {
 func TestScenarioSplitThatBackupsHoldUpIsReportedAndCancelled(t *testing.T) {
 	withBudgets(t, blobKind(1), nil, func(w budgetWorld) {
 		w.expect("a key is written", w.blob(0, smallBlob).err, nil)
-		group, cluster, step := w.firstGroup(), w.Node(1).Disk().ClusterID(), durable.Hold_STEP_BEGIN
+		group, cluster, step := w.firstGroup(), w.Node(1).Disk().ClusterID(), durable.HoldBegin
 		var hold func()
 		hold = func() {
 			var command proto.Message = &durable.Hold{Id: 1, ClusterId: cluster, Group: group, Step: step}
 			w.Node(1).Request(actors.RaftName(group), consensus.NewPropose(command), time.Second, func(any, error) {})
-			if step != durable.Hold_STEP_END {
+			if step != durable.HoldEnd {
 				w.After(3*time.Second, hold)
 			}
 		}
@@ -224,7 +224,7 @@ func TestScenarioSplitThatBackupsHoldUpIsReportedAndCancelled(t *testing.T) {
 		proposeThrough(w.World, w.Node(1), &metadata.StopSplits{Name: w.kind.Name, Id: w.kindID()})
 		w.Await(roomStops, 5*time.Second, w.hasPartitions(1))
 		w.awaitStuck(2*time.Second, "")
-		step = durable.Hold_STEP_END
+		step = durable.HoldEnd
 		got := send(w.World, w.Node(2), w.kind, "0", wrapperspb.Int64(readBlob))
 		answered(w.World, got)
 		w.Require("the parent has its keys", got.sum == smallBlob, "%+v", got)

@@ -230,14 +230,14 @@ func (h *fills) splitWithLostFill() {
 // child, so the keys must stay in the parent until the hold ends.
 func (h *fills) splitUnderHold() {
 	group := h.parentGroup()
-	hold := func(step durable.Hold_Step) {
+	hold := func(step durable.HoldStep) {
 		h.propose(group, &durable.Hold{Id: 1, ClusterId: h.Node(1).Disk().ClusterID(), Group: group, Step: step})
 	}
-	hold(durable.Hold_STEP_BEGIN)
+	hold(durable.HoldBegin)
 	h.split(func() {
 		h.RunFor(3 * time.Second)
 		h.Require(fillHold, slices.ContainsFunc(h.partitions(), (*metadata.KindPartition).GetFilling), "the keys have moved while the parent was held")
-		hold(durable.Hold_STEP_END)
+		hold(durable.HoldEnd)
 	})
 }
 
@@ -246,7 +246,7 @@ func (h *fills) splitUnderHold() {
 func (h *fills) splitAmongHolds() {
 	group, attempts := h.parentGroup(), 0
 	var parent *testkit.Node
-	hold := func(id uint64, step durable.Hold_Step, then func(any, error)) {
+	hold := func(id uint64, step durable.HoldStep, then func(any, error)) {
 		parent.Request(actors.ReservedPrefix+"backup", &durable.Hold{Id: id, ClusterId: parent.Disk().ClusterID(), Group: group, Step: step}, 10*time.Second, then)
 	}
 	ignore := func(any, error) {}
@@ -257,7 +257,7 @@ func (h *fills) splitAmongHolds() {
 		}
 		if attempts++; parent == nil {
 			parent = h.Node(e.Node)
-			h.After(0, func() { hold(100, durable.Hold_STEP_BEGIN, ignore) })
+			h.After(0, func() { hold(100, durable.HoldBegin, ignore) })
 		}
 	})
 	h.split(func() {
@@ -272,11 +272,11 @@ func (h *fills) splitAmongHolds() {
 				h.count(key)
 			}
 			h.RunFor(time.Millisecond)
-			hold(id+1, durable.Hold_STEP_BEGIN, func(any, error) { hold(id, durable.Hold_STEP_END, ignore) })
+			hold(id+1, durable.HoldBegin, func(any, error) { hold(id, durable.HoldEnd, ignore) })
 			h.RunFor(50 * time.Millisecond)
 		}
 		h.Require(fillHold, slices.ContainsFunc(h.partitions(), (*metadata.KindPartition).GetFilling), "the keys have moved while the parent was held")
-		hold(110, durable.Hold_STEP_END, ignore)
+		hold(110, durable.HoldEnd, ignore)
 		h.RunFor(50 * time.Millisecond)
 		_, now := inside.Of(h.World).Group(group).Leader()
 		h.Require(fillKept, attempts == 1 || now != term, "the copy has begun %d times", attempts)

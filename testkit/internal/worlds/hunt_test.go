@@ -10,12 +10,12 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/node"
-	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
@@ -308,11 +308,11 @@ func noLostInitialVoters(w *testkit.World) {
 				continue
 			}
 			checked[cluster] = true
-			configuration, err := bootstrap.ParseConfiguration(n.Disk().Identity().InitialConfig)
+			voters, err := initialVoters(n.Disk().Identity().InitialConfig)
 			if err != nil {
 				return fmt.Errorf("node %d: %w", n.ID(), err)
 			}
-			for _, voter := range configuration.GetVoters() {
+			for _, voter := range voters {
 				directory, _ := actors.IDFromBytes(voter.GetDirectoryId())
 				if silent := v.Now() - lastUp[directory]; silent > limit {
 					return fmt.Errorf("node %d formed a cluster with node %d, whose disk was last in use %v before", n.ID(), voter.GetNodeId(), silent)
@@ -541,4 +541,26 @@ func outagesHunt() testkit.Scenario {
 		s.Workload = testkit.Workload{}
 		aimAtLeases(s)
 	}}
+}
+
+type initialVoter interface {
+	GetNodeId() uint64
+	GetDirectoryId() []byte
+}
+
+// initialVoters reads a stored initial configuration, whose Go type only the packages below node can import.
+func initialVoters(stored []byte) (voters []initialVoter, _ error) {
+	messageType, err := protoregistry.GlobalTypes.FindMessageByName("rivven.bootstrap.v1.Configuration")
+	if err != nil {
+		return nil, err
+	}
+	configuration := messageType.New()
+	if err := proto.Unmarshal(stored, configuration.Interface()); err != nil {
+		return nil, err
+	}
+	list := configuration.Get(messageType.Descriptor().Fields().ByName("voters")).List()
+	for i := range list.Len() {
+		voters = append(voters, list.Get(i).Message().Interface().(initialVoter))
+	}
+	return voters, nil
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/node"
-	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/joining"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit"
 )
@@ -195,7 +195,7 @@ func TestANodeThatIsCutOffAdvisesNoRepair(t *testing.T) {
 
 func TestABlockedNodeSaysSo(t *testing.T) {
 	simulate(t, 3, 2, func(c cluster) {
-		block := consensus.NewPropose(&metadata.SetConfig{Key: bootstrap.BlockedKey(3)})
+		block := consensus.NewPropose(&metadata.SetConfig{Key: joining.BlockedKey(3)})
 		c.Node(1).Request(actors.RaftName(actors.GroupMeta), block, time.Second, func(any, error) {})
 		c.RunFor(time.Minute)
 		c.finds(3, client.CauseNotJoined, "has blocked node 3", "members unblock 3")

@@ -13,7 +13,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
 
@@ -74,7 +73,7 @@ func (a *returnAddress) SendUserMessage(pid *actor.PID, answer any) {
 	reply := replyOf(content)
 	reply.Headers = protocol.PackHeaders(header)
 	if bytes := protocol.Headers(reply.Headers).Bytes(); bytes > protocol.MaxHeaderBytes {
-		reply = &durable.Reply{Failed: unknown("the answer's headers have %d bytes: want at most %d", bytes, protocol.MaxHeaderBytes)}
+		reply = &protocol.Reply{Failed: unknown("the answer's headers have %d bytes: want at most %d", bytes, protocol.MaxHeaderBytes)}
 	}
 	a.complete(pid, reply)
 }
@@ -88,11 +87,11 @@ func (*returnAddress) Stop(*actor.PID) {}
 // fail answers the request of a sender with a failure. It ignores any other sender, also nil.
 func (a *returnAddress) fail(sender *actor.PID, failure *partition.Failed) {
 	if sender.GetId() == a.pid.Id && sender.GetAddress() == a.pid.Address {
-		a.complete(sender, &durable.Reply{Failed: failure})
+		a.complete(sender, &protocol.Reply{Failed: failure})
 	}
 }
 
-func (a *returnAddress) complete(sender *actor.PID, reply *durable.Reply) {
+func (a *returnAddress) complete(sender *actor.PID, reply *protocol.Reply) {
 	a.mu.Lock()
 	m := a.open[sender.RequestId]
 	if m != nil {
@@ -149,7 +148,7 @@ func (a *returnAddress) close() []*message {
 
 // replyOf encodes what an actor has answered. Only a refusal says that the request had no effect: the failure of a
 // request that the actor has forwarded doesn't say what the actor did before.
-func replyOf(answer any) *durable.Reply {
+func replyOf(answer any) *protocol.Reply {
 	var failure *partition.Failed
 	switch m := answer.(type) {
 	case nil:
@@ -168,14 +167,14 @@ func replyOf(answer any) *durable.Reply {
 		case len(packed.GetValue()) > maxAnswerBytes:
 			failure = unknown("the answer has %d bytes: want at most %d", len(packed.GetValue()), maxAnswerBytes)
 		default:
-			return &durable.Reply{Message: packed}
+			return &protocol.Reply{Message: packed}
 		}
 	case error:
 		failure = failureOf(m)
 	default:
 		failure = unknown("the answer has type %T: want a protobuf message", answer)
 	}
-	return &durable.Reply{Failed: failure}
+	return &protocol.Reply{Failed: failure}
 }
 
 func failureOf(err error) *partition.Failed {

@@ -6,7 +6,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"go.uber.org/zap"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
 
 // A server that stops serving lets its actors go on with their mailboxes for the [Grace], stops them then, and leaves
@@ -115,7 +115,7 @@ func (s *server) handOver(d *departure) {
 	}
 	d.announcement = announced
 	d.heard = s.env.Boot()
-	s.tellRouters(&durable.Reply{HandsOver: true})
+	s.tellRouters(&protocol.Reply{HandsOver: true})
 }
 
 // leavePartition begins a handover that this server hasn't announced itself, because the kind was resized.

@@ -10,7 +10,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -43,8 +42,8 @@ func TestInheritedMessageAboveTheLimitLeavesNoKey(t *testing.T) {
 		ctx.Respond(len(s.keys))
 	}))
 	page := []*protocol.WaitingMessage{
-		{Request: &durable.Request{Key: "sent", Message: &anypb.Any{}}},
-		{Request: &durable.Request{Key: "asked", Message: &anypb.Any{}, TimeoutMs: 1000}},
+		{Request: &protocol.Request{Key: "sent", Message: &anypb.Any{}}},
+		{Request: &protocol.Request{Key: "asked", Message: &anypb.Any{}, TimeoutMs: 1000}},
 	}
 	keys, err := system.Root.RequestFuture(pid, page, time.Minute).Result()
 	if err != nil || keys != 0 || host.keys != 0 || letters.Load() != 1 {

@@ -13,7 +13,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/loadshedding"
-	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
 
@@ -27,10 +26,10 @@ type message struct {
 	headers  protocol.Headers
 	trace    actors.TraceContext
 	arrived  time.Duration
-	deadline time.Duration  // 0 if it wants no answer
-	sender   *actor.PID     // nil if it wants no answer
-	reply    *durable.Reply // set by returnAddress when the request is answered
-	begun    atomic.Bool    // an actor has taken the request
+	deadline time.Duration   // 0 if it wants no answer
+	sender   *actor.PID      // nil if it wants no answer
+	reply    *protocol.Reply // set by returnAddress when the request is answered
+	begun    atomic.Bool     // an actor has taken the request
 
 	defaultTimeout bool // the deadline may be extended
 	inherited      bool // it comes from a predecessor's mailbox
@@ -45,7 +44,7 @@ type content struct {
 
 func (c content) packed() *anypb.Any { return &anypb.Any{TypeUrl: c.typeURL, Value: c.value} }
 
-func newMessage(r *session, q *durable.Request, now time.Duration) *message {
+func newMessage(r *session, q *protocol.Request, now time.Duration) *message {
 	m := &message{
 		session:        r,
 		number:         q.GetNumber(),

@@ -16,7 +16,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/process/handover"
 	"github.com/hupe1980/rivven-cluster/internal/status/finding"
 	"github.com/hupe1980/rivven-cluster/internal/status/vitals"
-	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/overloadreport"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
@@ -166,7 +165,7 @@ func (s *server) Receive(ctx actor.Context) {
 	case *expiryDue:
 		s.expireWaiting(ctx, m.of)
 
-	case *durable.Requests, *protocol.Inherit:
+	case *protocol.Requests, *protocol.Inherit:
 		s.onRequest(ctx, s.node, m)
 	case *actors.Inbound:
 		if m.Peer != nil {
@@ -201,7 +200,7 @@ func (s *server) onTerminated(ctx actor.Context, who *actor.PID) {
 
 func (s *server) onRequest(ctx actor.Context, node uint64, request any) {
 	switch m := request.(type) {
-	case *durable.Requests:
+	case *protocol.Requests:
 		s.receive(ctx, node, m)
 	case *protocol.Inherit:
 		s.onInherit(ctx, m)

@@ -12,7 +12,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
 
@@ -37,7 +36,7 @@ type session struct {
 	// refused is the last message without a sender whose refusal was sent, and refusing the last one that was refused.
 	refused, refusing uint64
 	clock             protocol.RouterClock
-	replies           []*durable.Reply
+	replies           []*protocol.Reply
 }
 
 // endOfStream tells a router to send requests to another leader.
@@ -45,7 +44,7 @@ var endOfStream = &partition.Failed{Code: partition.CodeNoLeader}
 
 // receive delivers a router's requests if they are the next in its stream and this server is serving. Otherwise it
 // closes the stream, or ignores outdated requests.
-func (s *server) receive(ctx actor.Context, node uint64, m *durable.Requests) {
+func (s *server) receive(ctx actor.Context, node uint64, m *protocol.Requests) {
 	if ctx.Sender() == nil {
 		return // another server has probed this process
 	}
@@ -75,7 +74,7 @@ func (s *server) receive(ctx actor.Context, node uint64, m *durable.Requests) {
 	s.take(ctx, r, m.GetRequests())
 }
 
-func (s *server) take(ctx actor.Context, r *session, requests []*durable.Request) {
+func (s *server) take(ctx actor.Context, r *session, requests []*protocol.Request) {
 	traces := maps.Collect(actors.TracesOf(ctx.MessageHeader()))
 	now, urgent := s.env.Boot(), len(requests) >= ackAfter
 	takeOne := func(m *message, ageUs uint32) {
@@ -117,7 +116,7 @@ func (s *server) take(ctx actor.Context, r *session, requests []*durable.Request
 
 // answerProbe tells a router which node leads. A leader that has no fencing token yet names nobody, and tells the
 // router once it has one.
-func (s *server) answerProbe(ctx actor.Context, node uint64, m *durable.Requests) {
+func (s *server) answerProbe(ctx actor.Context, node uint64, m *protocol.Requests) {
 	s.redirect(ctx, ctx.Sender())
 	if s.serving || m.GetTerm() != 0 {
 		return
@@ -125,7 +124,7 @@ func (s *server) answerProbe(ctx actor.Context, node uint64, m *durable.Requests
 	s.searches[node] = actor.NewPID(ctx.Sender().GetAddress(), actors.NameRouter)
 	if s.leader != nil && !s.leads() && s.leader.GetNodeId() != node {
 		// If the leader's process has exited, the remote notices it at this packet.
-		actors.Send(actors.Default, ctx, actor.NewPID(s.leader.GetAddress(), ctx.Self().GetId()), &durable.Requests{})
+		actors.Send(actors.Default, ctx, actor.NewPID(s.leader.GetAddress(), ctx.Self().GetId()), &protocol.Requests{})
 	}
 }
 
@@ -137,7 +136,7 @@ func (s *server) answerSearches(ctx actor.Context) {
 }
 
 func (s *server) redirect(ctx actor.Context, to *actor.PID) {
-	m := &durable.Redirect{Group: s.name, Term: s.term}
+	m := &protocol.Redirect{Group: s.name, Term: s.term}
 	if s.serving || !s.leads() {
 		m.Leader = s.leader
 	}
@@ -158,7 +157,7 @@ func (s *server) closeStreams() {
 func (s *server) closeStream(r *session, from, term uint64) {
 	r.open = false
 	s.acknowledge(r)
-	end := &durable.Reply{Number: from, Failed: endOfStream}
+	end := &protocol.Reply{Number: from, Failed: endOfStream}
 	if term != 0 && term == r.term {
 		end.Number, end.NeverDelivered = r.taken+1, true
 	}
@@ -166,7 +165,7 @@ func (s *server) closeStream(r *session, from, term uint64) {
 }
 
 // tellRouters queues a reply for each router that this server has taken requests from in its last term.
-func (s *server) tellRouters(reply *durable.Reply) {
+func (s *server) tellRouters(reply *protocol.Reply) {
 	for _, node := range slices.Sorted(maps.Keys(s.sessions)) {
 		if r := s.sessions[node]; r.term != 0 && r.term == s.departure.term {
 			s.queueReply(r, reply)
@@ -183,22 +182,22 @@ func (s *server) acknowledgeAll() {
 func (s *server) acknowledge(r *session) {
 	if r.confirmed < r.taken {
 		r.confirmed = r.taken
-		s.queueReply(r, &durable.Reply{Number: r.taken})
+		s.queueReply(r, &protocol.Reply{Number: r.taken})
 	}
 }
 
 // reply answers a message with a failure.
 func (s *server) reply(m *message, failure *partition.Failed) {
-	s.answer(m, &durable.Reply{Failed: failure})
+	s.answer(m, &protocol.Reply{Failed: failure})
 }
 
-func (s *server) answer(m *message, reply *durable.Reply) {
+func (s *server) answer(m *message, reply *protocol.Reply) {
 	reply.Number = m.number
 	m.session.confirmed = max(m.session.confirmed, m.number)
 	s.queueReply(m.session, reply)
 }
 
-func (s *server) queueReply(r *session, reply *durable.Reply) {
+func (s *server) queueReply(r *session, reply *protocol.Reply) {
 	if r.replies = append(r.replies, reply); len(r.replies) == 1 {
 		s.replying = append(s.replying, r)
 	}
@@ -211,7 +210,7 @@ func (s *server) sendReplies(ctx actor.Context) {
 		for i, reply := range r.replies {
 			size += reply.SizeVT()
 			if size >= repliesBytes || i == len(r.replies)-1 {
-				actors.Send(actors.Default, ctx, r.pid, &durable.Replies{
+				actors.Send(actors.Default, ctx, r.pid, &protocol.Replies{
 					Group: s.name, Incarnation: r.incarnation, Stream: r.stream, Replies: r.replies[first : i+1], EchoUs: r.clock.Micros(s.env.Boot()),
 					LastRefused: r.refused,
 				})
@@ -226,7 +225,7 @@ func (s *server) sendReplies(ctx actor.Context) {
 }
 
 // lastRefusal returns the highest number among the failures in replies that isn't above upTo, or 0.
-func lastRefusal(replies []*durable.Reply, upTo uint64) (last uint64) {
+func lastRefusal(replies []*protocol.Reply, upTo uint64) (last uint64) {
 	for _, reply := range replies {
 		if failure := reply.GetFailed(); failure != nil && failure != endOfStream && reply.GetNumber() <= upTo {
 			last = max(last, reply.GetNumber())

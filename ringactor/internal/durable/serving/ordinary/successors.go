@@ -9,7 +9,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/deadletters"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
@@ -159,7 +158,7 @@ func (s *server) addToPage(page *protocol.Inherited, m *message, to *protocol.In
 		return
 	}
 	waiting := &protocol.WaitingMessage{
-		Request: &durable.Request{Number: m.number, Key: m.name, Message: m.content.packed(), Headers: m.headers},
+		Request: &protocol.Request{Number: m.number, Key: m.name, Message: m.content.packed(), Headers: m.headers},
 		Trace:   string(m.trace),
 	}
 	if m.deadline != 0 {

@@ -1,4 +1,4 @@
-package bootstrap_test
+package joining_test
 
 import (
 	"fmt"
@@ -8,7 +8,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
-	"github.com/hupe1980/rivven-cluster/node/bootstrap"
+	"github.com/hupe1980/rivven-cluster/node/internal/joining"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )
 
@@ -29,18 +29,18 @@ func Example() {
 			c.Respond(&actors.ClusterIDSet{})
 		}
 	}))
-	ready := make(chan *bootstrap.Ready, 1)
+	ready := make(chan *joining.Ready, 1)
 	report := system.Root.Spawn(actor.PropsFromFunc(func(c actor.Context) {
-		if m, ok := c.Message().(*bootstrap.Ready); ok {
+		if m, ok := c.Message().(*joining.Ready); ok {
 			ready <- m
 		}
 	}))
 	store := &disk{id: logstore.Identity{NodeID: 1, DirectoryID: actors.ID{1}}}
-	props, err := bootstrap.Props(bootstrap.Config{
+	props, err := joining.Props(joining.Config{
 		ClusterName: "orders", Address: "node1:9093", Store: store, Remote: remote, Report: report,
 		Group:        system.NewLocalPID(actors.RaftName(actors.GroupMeta)),
 		InitialState: func(voters []*consensus.Peer) []logstore.GroupWrite { return nil },
-	})
+	}, nil)
 	if err != nil {
 		fmt.Println(err)
 		return
