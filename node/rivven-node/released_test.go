@@ -18,12 +18,14 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/hupe1980/rivven-cluster/node/cli"
+	"github.com/hupe1980/rivven-cluster/node/internal/fortests/changelog"
 )
 
 var recordRelease = flag.String("release", "", "record the commands, flags, settings and routes under this name")
 
-// TestReleasedNamesStay fails if a command, flag, setting, route, parameter or JSON field of a
-// release is missing or has another type, or if a command requires other flags than it did.
+// TestReleasedNamesStay fails if a command, flag, setting, route, parameter or JSON field of the last
+// release is missing or has another type, or if a command requires other flags than it did. It allows that if an
+// upgrade step in the changelog names it.
 func TestReleasedNamesStay(t *testing.T) {
 	present := slices.Concat(commandNames(cli.Command()), settingNames(t), routeNames(t))
 	slices.Sort(present)
@@ -41,20 +43,39 @@ func TestReleasedNamesStay(t *testing.T) {
 	if len(releases) == 0 && os.Getenv("RIVVEN_REQUIRE_PROGRAMS") == "" {
 		t.Skipf("%s is only in a clone, and not in the downloaded module", dir)
 	}
-	if err != nil || len(releases) == 0 {
-		t.Fatalf("no release in %s: %v", dir, err)
+	if err != nil || len(releases) != 1 {
+		t.Fatalf("%s has %q, %v: want only the list of the last release", dir, releases, err)
 	}
-	for _, release := range releases {
-		b, err := os.ReadFile(release)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for line := range strings.Lines(string(b)) {
-			if line = strings.TrimSpace(line); !slices.Contains(present, line) {
-				t.Errorf("%s has %q, and this version doesn't", filepath.Base(release), line)
-			}
+	released, err := os.ReadFile(releases[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	changes, err := os.ReadFile(filepath.Join("..", "..", "CHANGELOG.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	steps := changelog.UpgradeSteps(string(changes))
+	for line := range strings.Lines(string(released)) {
+		line = strings.TrimSpace(line)
+		if name := nameIn(line); !slices.Contains(present, line) && !steps.Mention(name) {
+			t.Errorf("the last release has %q: keep it, or name `%s` in an upgrade step of CHANGELOG.md", line, name)
 		}
 	}
+}
+
+// nameIn returns what users call the subject of a line of the list, such as "recover apply --plan".
+func nameIn(line string) string {
+	sort, name, _ := strings.Cut(line, " ")
+	name = strings.TrimPrefix(name, "rivven-node ")
+	switch sort {
+	case "flag":
+		if !strings.Contains(name[strings.LastIndex(name, " ")+1:], "--") {
+			name = name[:strings.LastIndex(name, " ")] // without its type
+		}
+	case "field":
+		name, _, _ = strings.Cut(name, " ")
+	}
+	return name
 }
 
 // commandNames lists inherited flags with each command, so that a flag may move to a parent.

@@ -1,5 +1,5 @@
 // Package source checks the types of Go packages from their source. It compiles nothing, so it takes seconds
-// where a build for another system, or of another version, takes minutes.
+// where a build for another system takes minutes.
 package source
 
 import (
@@ -34,14 +34,13 @@ type Request struct {
 // Package is a package as go list describes it, with its types.
 type Package struct {
 	// ImportPath is followed by the name of a test in brackets, if the package is built for that test.
-	ImportPath   string
-	Name, Dir    string
-	ForTest      string
-	GoFiles      []string
-	XTestGoFiles []string
-	Imports      []string
-	ImportMap    map[string]string
-	Module       *struct {
+	ImportPath string
+	Name, Dir  string
+	ForTest    string
+	GoFiles    []string
+	Imports    []string
+	ImportMap  map[string]string
+	Module     *struct {
 		Path, Dir, GoVersion string
 		Main                 bool
 	}
@@ -51,7 +50,7 @@ type Package struct {
 	Faults []error        `json:"-"`
 }
 
-const fields = "ImportPath,Name,Dir,ForTest,GoFiles,XTestGoFiles,Imports,ImportMap,Module,Error"
+const fields = "ImportPath,Name,Dir,ForTest,GoFiles,Imports,ImportMap,Module,Error"
 
 // IsOwn reports whether the package belongs to the main module.
 func (p *Package) IsOwn() bool { return p.Module != nil && p.Module.Main }
