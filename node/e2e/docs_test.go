@@ -91,7 +91,7 @@ func tutorialScript(t *testing.T, served string) (string, []string) {
 	script += fmt.Sprintf("curl -fsS -o %q 127.0.0.1:9291/metrics\n", served)
 	add("actors/README.md", func(b readmeBlock) bool { return b.section == "Stop" })
 	add("testing.md", func(b readmeBlock) bool {
-		return b.language != "report" && b.section != "A state machine" // a report's times and keys change with the runtime
+		return b.language != "report" && (b.language != "go" || !isFragment(b)) // a report's times and keys change with the runtime
 	})
 	want = append(want, "was charged 2 times", "FAULT: ", "the kit has found a bug\n")
 	add("actors/http.md", func(b readmeBlock) bool {

@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+	"time"
 
+	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/structpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
@@ -16,3 +18,8 @@ import (
 var newStore func() consensus.Machine
 
 // insert: func TestStore(
+
+func _(w *testkit.World, echo *actor.PID) {
+	// insert: probe := w.Probe(
+	use(reply)
+}

@@ -2,9 +2,11 @@ package page
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/hupe1980/rivven-cluster/node"
+	"github.com/hupe1980/rivven-cluster/node/client"
 )
 
 func followLeaders(ctx context.Context, n *node.Node) error {
@@ -15,4 +17,8 @@ func followLeaders(ctx context.Context, n *node.Node) error {
 func followChanges(ctx context.Context, n *node.Node) error {
 	// insert: for deltas, err := range
 	return nil
+}
+
+func _(err error) {
+	// insert: if errors.Is(err, client.CodeNotFound)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
@@ -13,4 +14,9 @@ import (
 
 func _(ctx context.Context, n *raftnode.Node, claim proto.Message) {
 	// insert: var errTaken =
+}
+
+func _(ctx actor.Context) {
+	use(&consensus.Subscribe{LeaderOnly: true})
+	// insert: switch m := ctx.Message()
 }
