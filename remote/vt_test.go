@@ -78,7 +78,9 @@ func TestOwnMessagesAreEncodedByGeneratedCode(t *testing.T) {
 		fill(m.ProtoReflect(), 3)
 		vt, ok := m.(wire.GeneratedMessage)
 		if !ok {
-			if mt.Descriptor().ParentFile().Path() != "actors/membership/membership.proto" { // of which others have maps
+			// Other messages of the membership have maps, and spawning is rare.
+			file := mt.Descriptor().ParentFile().Path()
+			if file != "actors/membership/membership.proto" && file != "remote/spawn.proto" {
 				t.Errorf("%s has no generated methods", name)
 			}
 			return true

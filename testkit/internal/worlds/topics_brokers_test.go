@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/node"
@@ -107,7 +108,7 @@ func scanExampleFile(file []byte) (c logContent, sizes []int) {
 		}
 		start := size + logFrame
 		var r eventlog.Record
-		if size = start + int(binary.BigEndian.Uint32(file[size:])); size > len(file) || r.UnmarshalVT(file[start:size]) != nil {
+		if size = start + int(binary.BigEndian.Uint32(file[size:])); size > len(file) || proto.Unmarshal(file[start:size], &r) != nil {
 			break
 		}
 		c.end = topic.Position{Epoch: r.End.GetEpoch(), Offset: r.End.GetOffset()}

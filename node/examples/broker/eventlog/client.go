@@ -46,7 +46,7 @@ func (x *Append) check(key topic.Key) *partition.Failed {
 	if len(x.Events) == 0 {
 		return failure(partition.CodeInvalid, key, "there are no events to append")
 	}
-	if size := x.SizeVT(); size > MaxAppend {
+	if size := proto.Size(x); size > MaxAppend {
 		return failure(partition.CodeTooLarge, key, fmt.Sprintf("the events take %d bytes, want at most %d", size, MaxAppend))
 	}
 	return nil

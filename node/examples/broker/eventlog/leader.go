@@ -127,7 +127,7 @@ func (l *leader) awaited() (nodes []uint64) {
 
 func (l *leader) onAppend(ctx actor.Context, m *Append) {
 	_, enough := l.Required()
-	switch size, invalid := m.SizeVT(), m.check(l.Key()); {
+	switch size, invalid := proto.Size(m), m.check(l.Key()); {
 	case invalid != nil:
 		ctx.Respond(invalid)
 	case l.resigning:

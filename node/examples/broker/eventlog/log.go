@@ -13,6 +13,8 @@ import (
 	"slices"
 	"sort"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
 
@@ -44,7 +46,7 @@ func parseFileName(name string) (k topic.Key, ok bool) {
 }
 
 func encode(data []byte, r *Record) []byte {
-	body, _ := r.MarshalVT() // numbers and bytes can't fail
+	body, _ := proto.Marshal(r) // numbers and bytes can't fail
 	data = binary.BigEndian.AppendUint32(data, uint32(len(body)))
 	data = binary.BigEndian.AppendUint32(data, crc32.ChecksumIEEE(data[len(data)-4:]))
 	data = binary.BigEndian.AppendUint32(data, crc32.ChecksumIEEE(body))
@@ -62,7 +64,7 @@ func decode(data []byte) (records []*Record, err error) {
 			break
 		}
 		r, body := &Record{}, data[frameSize:frameSize+length]
-		if crc32.ChecksumIEEE(body) != binary.BigEndian.Uint32(data[8:]) || r.UnmarshalVT(body) != nil || r.SizeVT() != len(body) {
+		if crc32.ChecksumIEEE(body) != binary.BigEndian.Uint32(data[8:]) || proto.Unmarshal(body, r) != nil || proto.Size(r) != len(body) {
 			return records, errDamaged
 		}
 		records, data = append(records, r), data[frameSize+length:]
@@ -127,7 +129,7 @@ func (l *log) last() entry { return l.index[len(l.index)-1] }
 
 func (l *log) addToIndex(records []*Record) {
 	for _, r := range records {
-		l.index = append(l.index, entry{r.End.position(), l.last().size + frameSize + int64(r.SizeVT())})
+		l.index = append(l.index, entry{r.End.position(), l.last().size + frameSize + int64(proto.Size(r))})
 		l.remember(r)
 	}
 }
