@@ -79,7 +79,7 @@ var rules = []rule{
 	},
 	{"ours !node/... !testkit/... !remote !internal/process/lifetime !ringactor/router !ringactor/topic !ringactor/topiclog !ringactor/topiclog/consumer !ringactor/topiclog/internal/replica !ringactor/topiclog/internal/cleaner !ringactor/topiclog/internal/ledgerclient !~fronts/kindclient !~serving/activityrunner", "actors/live", "simulated code takes its time from actors.Env, and only calls from outside of actors wait"},
 	{"ours !node/examples/feeds", "github.com/asynkron/protoactor-go/... " + protoactorCore, "the rest of protoactor-go has clocks and goroutines that the simulator can't replace"},
-	{"ours !raftactor/logstore !internal/disk/boltfile !internal/disk/checkpoint/statefile", "go.etcd.io/bbolt/...", "files lie behind the seams of the log store and of checkpoints"},
+	{"ours !raftactor/logstore !internal/disk/boltfile", "go.etcd.io/bbolt/...", "bbolt lies behind the seam of the log store"},
 	{"ours !remote/internal/quictransport", "github.com/quic-go/...", "the network lies behind the seam of transports"},
 	{"ours !raftactor/...", "go.etcd.io/raft/... !go.etcd.io/raft/v3/raftpb", "only a group's actor runs Raft"},
 	{"ours !node/...", "github.com/spf13/... github.com/prometheus/... go.opentelemetry.io/... !go.opentelemetry.io/otel/baggage github.com/minio/...", "a program that uses one subsystem links no command line, exporter or client of S3"},

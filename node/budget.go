@@ -2,9 +2,7 @@ package node
 
 import (
 	"cmp"
-	"fmt"
 	"math"
-	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"go.uber.org/zap"
@@ -66,9 +64,6 @@ type budgetMonitor struct {
 	state    budgetReport
 	meter    *raftwiring.BudgetMeter
 
-	unconverted     int           // state files at the last check
-	conversionQuiet time.Duration // until when no failure is logged
-
 	usedChanges actors.Gauge
 }
 
@@ -109,11 +104,7 @@ func (m *budgetMonitor) check(ctx actor.Context) {
 	cramped := m.judgeDisk()
 	m.budget.SetDiskFull(cramped)
 	m.checkTopics(ctx)
-	conversion := m.followConversion()
 	switch {
-	case cramped && conversion.Lacking > 0:
-		m.report(&m.state, fmt.Sprintf("its disk lacks %d MiB to convert its state files to the new format, so the conversion waits: %s", conversion.Lacking>>20+1, needsMajority),
-			"delete data, add nodes, or give the node more disk")
 	case cramped:
 		m.report(&m.state, "its disk has only the room that checkpoints need: "+needsMajority, "delete data, add nodes, or give the node more disk")
 	case found.Memory != "" && state < cmp.Or(m.limits.state, math.MaxUint64):
@@ -122,27 +113,6 @@ func (m *budgetMonitor) check(ctx actor.Context) {
 		m.report(&m.state, found.State, "delete data, add nodes, or restart the node with more disk, or with a higher budget.state_mib")
 	}
 	m.node.system.Env().After(raftwiring.BudgetInterval, ctx.Self(), &budgetCheck{})
-}
-
-// followConversion logs the progress of converting state files.
-func (m *budgetMonitor) followConversion() (c checkpoint.Conversion) {
-	if m.store != nil {
-		c = m.store.Conversion()
-	}
-	if now := m.node.system.Env().Boot(); c.Failure != nil && now >= m.conversionQuiet {
-		m.conversionQuiet = now + raftwiring.BudgetLogPause
-		m.node.system.Log().Named("node").Warn("a state file can't be converted; the node keeps using it, and tries again", zap.Error(c.Failure))
-	}
-	switch {
-	case c.Files == m.unconverted || c.Files > 0 && !c.Begun:
-		return c
-	case c.Files > 0:
-		m.node.system.Log().Named("node").Info("converting state files", zap.Int("files_left", c.Files), zap.Uint64("mib_left", c.Bytes>>20))
-	default:
-		m.node.system.Log().Named("node").Info("state files converted")
-	}
-	m.unconverted = c.Files
-	return c
 }
 
 // judgeDisk reports whether the Raft groups are short of room, and tells the logs what they must leave free.

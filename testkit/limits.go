@@ -35,7 +35,6 @@ var lowValues = [lowered.Count][]int64{
 	lowered.RequestsInFlight:      {1, 4},
 	lowered.RequestsBytes:         {1, 300},
 	lowered.CheckpointChanges:     {4, 30},
-	lowered.CopyPartBytes:         {1, 1 << 10},
 	lowered.ScrubInterval:         {int64(2 * time.Second)},
 	lowered.ScrubPartBytes:        {200},
 }

@@ -14,8 +14,6 @@ type HostGroups struct {
 	// OnDisk says that states may move to disk, because no node goes back to a version that keeps
 	// them in memory.
 	OnDisk bool
-	// SortedFiles says the same of the sorted format of state files.
-	SortedFiles bool
 	// Changed, unless it is nil, names the only groups of which Groups and Locate say something else than in the sender's
 	// last message. The actor then looks only at those.
 	Changed []string

@@ -157,9 +157,13 @@ func upgradeFrom(t *testing.T, last release) {
 	}
 	restart(c.members[0], next, last.level)
 	restart(c.members[1], next, last.level)
-	restart(c.members[0], previous, last.level)
-	restart(c.members[2], next, last.level)
-	restart(c.members[0], next, metadata.FeatureLevel)
+	if last.level == 3 || last.level == 4 { // a node has converted their paged state files, and can't go back
+		restart(c.members[2], next, metadata.FeatureLevel)
+	} else {
+		restart(c.members[0], previous, last.level)
+		restart(c.members[2], next, last.level)
+		restart(c.members[0], next, metadata.FeatureLevel)
+	}
 	if got := c.featureLevel(c.members[0]); got != metadata.FeatureLevel {
 		t.Errorf("feature level %d after the upgrade, want %d", got, metadata.FeatureLevel)
 	}

@@ -189,7 +189,6 @@ func recordReplica(t *testing.T, rng *rand.Rand) *replicaHistory {
 				t.Fatal(err)
 			}
 			if acked++; i == 12 || i == 33 {
-				r.states.UseSorted()
 				r.run(10*time.Second, func() bool { return false })
 			}
 		}

@@ -97,7 +97,6 @@ func TestWipedReplicaLeavesNoMarkerInAnyFile(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer r.close()
-			r.states.UseSorted()
 			r.ask(consensus.NewQuery(&durable.GetInfo{}))
 			term := r.ask(&consensus.GetStatus{}).(*consensus.Status).GetTerm()
 			var model durable.State

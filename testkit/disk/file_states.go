@@ -16,7 +16,7 @@ import (
 // stateDirectory has the product's state files, beside the log.
 const stateDirectory = "states"
 
-// stateDisk opens the state files for the host's present life. Their cache has room for four pages.
+// stateDisk opens the state files for the host's present life. Their cache has room for a few blocks.
 func (f *fileStore) stateDisk(d *Disk) checkpoint.Disk {
 	dir := filepath.Join(f.dir, stateDirectory)
 	states, err := statefile.OpenDisk(dir, logstore.GroupsWithState(f), 4*4096+1024, actors.NoMetrics)
@@ -33,8 +33,7 @@ func (f *fileStore) stateDisk(d *Disk) checkpoint.Disk {
 	return &realStates{states, f, f.dir, d}
 }
 
-// realStates hides what differs between two runs: the free space, what the system has cached, and
-// which pages bbolt takes.
+// realStates hides what differs between two runs: the free space, and what the system has cached.
 type realStates struct {
 	checkpoint.Disk
 	store *fileStore
@@ -48,15 +47,11 @@ func (*realStates) Temp() (checkpoint.Temp, error) { return &tempFile{}, nil }
 
 func (s *realStates) Open(group string) (checkpoint.File, error) { return s.wrap(s.Disk.Open(group)) }
 
-// Create makes some files paged, as an older release would have left them. The copy of such a file can be paged again.
-func (s *realStates) Create(group string, format checkpoint.Format) (checkpoint.File, error) {
+func (s *realStates) Create(group string) (checkpoint.File, error) {
 	if s.dir != s.store.dir {
 		return nil, logstore.ErrStopped
 	}
-	if s.disk.rand.cache.IntN(3) == 0 {
-		format = checkpoint.Paged
-	}
-	return s.wrap(s.Disk.Create(group, format))
+	return s.wrap(s.Disk.Create(group))
 }
 
 func (s *realStates) wrap(file checkpoint.File, err error) (checkpoint.File, error) {
@@ -82,7 +77,7 @@ func (f *realState) Write(changes stored.Changes, head []byte) error {
 
 func (f *realState) Size() checkpoint.Size {
 	size := f.File.Size()
-	size.File, size.Unused = size.Records, 0
+	size.File = size.Records
 	return size
 }
 

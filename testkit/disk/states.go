@@ -14,7 +14,6 @@ type stateCommit struct {
 	records stored.List
 	head    []byte
 	bytes   uint64
-	commits int // since the file was published
 }
 
 // stateDisk is the disk's state files as one life sees them. It is the model of package statefile:
@@ -51,7 +50,7 @@ func (s stateDisk) Open(group string) (checkpoint.File, error) {
 	return nil, nil
 }
 
-func (s stateDisk) Create(group string, _ checkpoint.Format) (checkpoint.File, error) {
+func (s stateDisk) Create(group string) (checkpoint.File, error) {
 	return &stateFile{stateDisk: s, group: group, last: &stateCommit{}}, nil
 }
 
@@ -99,20 +98,11 @@ func (f *stateFile) Size() checkpoint.Size {
 	return checkpoint.Size{File: f.last.bytes, Records: f.last.bytes}
 }
 
-// Format makes a file outdated after a few commits, so that worlds often convert files.
-func (f *stateFile) Format() checkpoint.Format {
-	const lasts = 8
-	if f.last.commits > lasts {
-		return checkpoint.Paged
-	}
-	return checkpoint.Sorted
-}
-
 func (*stateFile) Merge(checkpoint.Conditions) (bool, error) { return false, nil }
 
 func (*stateFile) Wipe(bool) (waits string) { return "" }
 
-func (f *stateFile) Pin(func() (checkpoint.Temp, error)) (stored.Tree, func()) {
+func (f *stateFile) Pin() (stored.Tree, func()) {
 	return f.Tree(), func() {}
 }
 
@@ -141,7 +131,6 @@ func (f *stateFile) Write(changes stored.Changes, head []byte) error {
 	if growth := records.Size() - before.records.Size(); growth != changes.Growth {
 		panic(fmt.Sprintf("a checkpoint says that it adds %d bytes, and adds %d", changes.Growth, growth))
 	}
-	f.last.commits = before.commits + 1
 	return f.store()
 }
 

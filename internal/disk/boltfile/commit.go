@@ -60,35 +60,9 @@ func LastCommit(file io.ReaderAt, size int64) (*Commit, error) {
 // Bytes returns the size of all pages, free ones included.
 func (c *Commit) Bytes() int64 { return int64(c.hwm) * PageSize }
 
-// UsedBytes returns Bytes without the free pages.
-func (c *Commit) UsedBytes() int64 { return c.Bytes() - int64(len(c.free))*PageSize }
-
-// Uses reports whether a page has data of the commit.
-func (c *Commit) Uses(id uint64) bool {
-	_, free := slices.BinarySearch(c.free, id)
-	return id >= 2 && id < c.hwm && !free
-}
-
-// Changed calls f for each page that is free in only one of two commits.
-func (c *Commit) Changed(other *Commit, f func(id uint64)) {
-	a, b := c.free, other.free
-	for len(a) > 0 || len(b) > 0 {
-		switch {
-		case len(b) == 0 || len(a) > 0 && a[0] < b[0]:
-			f(a[0])
-			a = a[1:]
-		case len(a) == 0 || b[0] < a[0]:
-			f(b[0])
-			b = b[1:]
-		default:
-			a, b = a[1:], b[1:]
-		}
-	}
-}
-
-// CheckInUse returns an error if some of so many pages from id on are free. A free page may hold an
+// checkInUse returns an error if some of so many pages from id on are free. A free page may hold an
 // old copy of a page, which nothing else tells from the present one.
-func (c *Commit) CheckInUse(id, pages uint64) error {
+func (c *Commit) checkInUse(id, pages uint64) error {
 	if i, _ := slices.BinarySearch(c.free, id); i < len(c.free) && c.free[i] < id+pages {
 		return damage("page %d is in the tree and in the freelist", c.free[i])
 	}
@@ -114,7 +88,7 @@ func (c *Commit) load(file io.ReaderAt, id uint64) (Page, error) {
 	if err != nil || (size+PageSize-1)/PageSize != page.pages() {
 		return nil, damage("page %d has %d elements of %d bytes in %d pages: %v", id, page.Len(), size, page.pages(), err)
 	}
-	if err := c.CheckInUse(id, page.pages()); err != nil {
+	if err := c.checkInUse(id, page.pages()); err != nil {
 		return nil, err
 	}
 	if page, err = c.withOverflow(file, id, page); err != nil {

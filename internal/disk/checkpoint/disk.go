@@ -12,10 +12,10 @@ import (
 // A Disk has at most one file for each group. It is the seam behind which all I/O lies, and safe for
 // concurrent use.
 type Disk interface {
-	// Open returns the file of a group, nil if it has none.
+	// Open returns the file of a group, nil if it has none. It may take long, to convert a file of an old format.
 	Open(group string) (File, error)
 	// Create begins a file without records. It isn't the group's until Publish.
-	Create(group string, format Format) (File, error)
+	Create(group string) (File, error)
 	// Remove removes the file of a group, which must not be open. It is no error if there is none.
 	Remove(group string) error
 	// Temp returns an empty file that ends with Close, or with the process.
@@ -27,17 +27,6 @@ type Disk interface {
 	Free() (uint64, bool)
 }
 
-// A Format is a way to store a [File].
-type Format uint8
-
-// The formats.
-const (
-	// Paged is one bbolt file. It is used while a node may go back to a version that reads no other.
-	Paged Format = iota
-	// Sorted is layers of sorted files that never change.
-	Sorted
-)
-
 // A Temp is a temporary file.
 type Temp interface {
 	io.Writer
@@ -47,8 +36,6 @@ type Temp interface {
 
 // A File has the records of one group, and a head. Its methods are called one at a time, except for Merge.
 type File interface {
-	// Format returns how the file is stored.
-	Format() Format
 	// Tree returns the records of the last commit. They can be read until the second Write after it
 	// begins.
 	Tree() stored.Tree
@@ -59,10 +46,9 @@ type File interface {
 	// Write commits changes and a head, all or nothing. After Publish the commit is durable. After
 	// a shortage or [ErrPostponed] nothing has changed; after any other error the file must be closed.
 	Write(changes stored.Changes, head []byte) error
-	// Pin returns the present Tree, which stays readable until release is called, also after Close. It
-	// may keep what later commits replace in a file from create. If that fails, its reads fail with
-	// [ErrUnpinned]. release counts as a method of the File.
-	Pin(create func() (Temp, error)) (tree stored.Tree, release func())
+	// Pin returns the present Tree, which stays readable until release is called, also after Close.
+	// release counts as a method of the File.
+	Pin() (tree stored.Tree, release func())
 	// Publish makes the file durable, and then the group's file in place of any other.
 	Publish() error
 	// Scrub verifies about so many further bytes of records, and reports whether it has reached the
@@ -92,12 +78,11 @@ type Conditions struct {
 // Size has the sizes of a file in bytes.
 type Size struct {
 	File    uint64 // on the disk
-	Unused  uint64 // the free pages of a Paged file
 	Records uint64 // the sum of stored.SizeOf
 	// Previous and Pinned are further bytes on the disk, which only the Tree before the last commit
 	// needs, or only pins.
 	Previous, Pinned uint64
-	// Piece is the room that a Sorted file needs to give garbage back.
+	// Piece is the room that the file needs to give garbage back.
 	Piece uint64
 	// Layers is the number of places in which a search has to look.
 	Layers int

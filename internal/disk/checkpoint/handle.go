@@ -116,7 +116,7 @@ func (h *Handle) Discard() error { return h.locked((*group).discard) }
 // and the records.
 func (h *Handle) Import(next Checkpoint, m stored.Machine, snapshot io.Reader) (last *Checkpoint, err error) {
 	s := h.group.store
-	file, err := s.create(h.group.name)
+	file, err := s.disk.Create(h.group.name)
 	if err != nil {
 		return nil, s.postpone(err)
 	}
@@ -228,7 +228,6 @@ func (g *group) write(c *Commit) error {
 	case err == nil:
 		g.upkeep.written = true
 		g.store.noteWritten(g)
-		g.extendCopy(c.changes)
 	default:
 		err = g.failed(err)
 	}
@@ -240,7 +239,7 @@ const partBytes = 2 << 20
 
 // writeFirst writes a state that was all in memory, and so may be large.
 func (g *group) writeFirst(c *Commit) error {
-	file, err := g.store.create(g.name)
+	file, err := g.store.disk.Create(g.name)
 	if err != nil {
 		return err
 	}

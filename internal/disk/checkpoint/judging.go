@@ -22,12 +22,6 @@ func (s *Store) Measure() room.Groups {
 	return g
 }
 
-// Cramped reports whether less than the reserve is free right now.
-func (s *Store) Cramped() bool {
-	g := s.Measure()
-	return g.Free < g.Reserve()
-}
-
 // noteRecords reports whether a file has the largest state so far.
 func (s *Store) noteRecords(file File) bool {
 	records := file.Size().Records

@@ -35,7 +35,7 @@ func (s *Store) pin(ref *logbase.SnapshotRef, kept bool) (*pin, error) {
 	if last == nil || last.Ref.Index < ref.Index {
 		return nil, Missing(ref)
 	}
-	tree, release := g.file.Pin(func() (Temp, error) { return s.scratch.create(false) })
+	tree, release := g.file.Pin()
 	p := &pin{Checkpoint: *last, group: g, release: release, kept: kept}
 	p.Records = stored.NewVersion(tree, p.failed)
 	g.pins = append(g.pins, p)
@@ -44,7 +44,7 @@ func (s *Store) pin(ref *logbase.SnapshotRef, kept bool) (*pin, error) {
 
 // failed takes the error of a read for damage if it can be that of the group's present file.
 func (p *pin) failed(err error) error {
-	if errors.Is(err, ErrUnpinned) || p.detached.Load() {
+	if p.detached.Load() {
 		return err
 	}
 	return p.group.failed(err)
@@ -116,7 +116,7 @@ func (p *pin) writeTemp() (*logbase.SnapshotRef, Temp, error) {
 
 // WriteTemp is [WriteSnapshot] to a temporary file, which is then read from its start.
 func (s *Store) WriteTemp(ref logbase.SnapshotRef, data io.WriterTo) (*logbase.SnapshotRef, Temp, error) {
-	file, err := s.scratch.create(true)
+	file, err := s.scratch.create()
 	if err != nil {
 		return nil, nil, fmt.Errorf("write a snapshot of group %q: %w", ref.Group, err)
 	}

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
-	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
@@ -75,14 +74,13 @@ func (d *powerDisk) image(r *rand.Rand) (dir string) {
 	return dir
 }
 
-// The power fails before each sync and after each step, during checkpoints, the conversion and merges.
+// The power fails before each sync and after each step, during checkpoints and merges.
 func TestStateSurvivesPowerFailureAtEveryPoint(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("the test keeps files open while they are renamed")
 	}
 	r, n, images := rand.New(rand.NewPCG(1, 1)), newNode(t), 0
 	n.Shrink()
-	n.store.LowerLimits(&lowered.Limits{lowered.CopyPartBytes: 5000})
 	g, disk := n.group("g"), &powerDisk{t: t, dir: n.dir}
 	var written stored.List
 	cut := func() {
@@ -101,16 +99,13 @@ func TestStateSurvivesPowerFailureAtEveryPoint(t *testing.T) {
 		g.set(r.IntN(150), r.IntN(60), (round+1)%3*80)
 		written = g.model
 		cut()
-		if round == 4 {
-			n.store.UseSorted()
-		}
 		for range r.IntN(4) {
 			n.tend(1)
 			cut()
 		}
 	}
-	if n.size("*.db")+n.size("g.1.seg") > 0 {
-		t.Error("the file was not converted and merged")
+	if n.size("g.1.seg") > 0 {
+		t.Error("the file was not merged")
 	}
 	t.Logf("%d images", images)
 }
@@ -119,7 +114,6 @@ func TestStateSurvivesPowerFailureAtEveryPoint(t *testing.T) {
 func recordsAfterRestart(t *testing.T, dir string) (records []byte) {
 	n := openNode(t, dir)
 	n.Shrink()
-	n.store.UseSorted()
 	g := n.group("g")
 	last, err := g.handle.Last()
 	check(t, err)
@@ -128,7 +122,7 @@ func recordsAfterRestart(t *testing.T, dir string) (records []byte) {
 		g.ref = *last.Ref
 		records = g.snapshot()
 	}
-	if size := n.size("*"); size > uint64(2*len(records)+2000) {
+	if size := n.size("*"); size > uint64(2*len(records)+2000) || n.size("*.db") > 0 {
 		t.Fatalf("%d bytes of records take %d", len(records), size)
 	}
 	check(t, errors.Join(n.store.Close(), os.RemoveAll(dir)))

@@ -93,14 +93,14 @@ func (s *Store) makeRoom() bool {
 	return fits()
 }
 
-// byGarbage returns the sorted files, first the one in which garbage has the largest share, and the
+// byGarbage returns the files, first the one in which garbage has the largest share, and the
 // highest number of layers. It also brings the held room up to date.
 func (s *Store) byGarbage() (files []merger, layers int) {
 	var piece uint64
 	live := map[*group]float64{}
 	for _, g := range s.all() {
 		g.mu.Lock()
-		if g.file != nil && g.err() == nil && g.file.Format() == Sorted {
+		if g.file != nil && g.err() == nil {
 			size := g.file.Size()
 			layers, piece = max(layers, size.Layers), max(piece, size.Piece)
 			files, live[g] = append(files, merger{group: g, file: g.file}), float64(size.Records+1)/float64(size.File+size.Previous+1)

@@ -41,7 +41,6 @@ func nearlyFull(t *testing.T, r *rand.Rand, count int) (n *node, groups []*group
 			t.Errorf("the segments take %d of %d bytes", n.size("*.seg"), n.capacity)
 		}
 	})
-	n.store.UseSorted()
 	n.store.SetReserve(20 * scaledMiB)
 	for i := range count {
 		g := n.group(fmt.Sprint("g", i))

@@ -15,7 +15,7 @@ const scratchStep = 256 << 10
 // errNoRoom is the error of a temporary file that would take the disk's reserve.
 var errNoRoom = errors.New("the disk has only the room that checkpoints need: delete data, or give the node more disk")
 
-// scratch counts the bytes of temporary files: snapshots, what pins keep, and copies.
+// scratch counts the bytes of temporary files: snapshots, and what pins keep.
 // They may use all of the disk but the reserve. So that they also work on a disk that is nearly full,
 // together they may always have a quarter of the reserve, and one snapshot may have any size.
 type scratch struct {
@@ -70,7 +70,7 @@ func (c *scratch) take(bytes uint64, t *temp) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if free, known := c.disk.Free(); known && free < c.reserve+bytes && c.bytes+bytes > c.reserve/4 {
-		if !t.isSnapshot || c.snapshot != nil && c.snapshot != t {
+		if c.snapshot != nil && c.snapshot != t {
 			c.refused.Add(1)
 			return fmt.Errorf("%d MiB are free: %w", free>>20, errNoRoom)
 		}
@@ -95,20 +95,19 @@ func (c *scratch) set(counted *uint64, bytes uint64) {
 	*counted = bytes
 }
 
-// temp is a temporary file that is counted.
+// temp is the temporary file of a snapshot, which is counted.
 type temp struct {
 	Temp
 	of             *scratch
-	isSnapshot     bool
 	written, taken uint64
 }
 
-func (c *scratch) create(isSnapshot bool) (Temp, error) {
+func (c *scratch) create() (Temp, error) {
 	file, err := c.disk.Temp()
 	if err != nil {
 		return nil, err
 	}
-	return &temp{Temp: file, of: c, isSnapshot: isSnapshot}, nil
+	return &temp{Temp: file, of: c}, nil
 }
 
 func (t *temp) Write(p []byte) (int, error) {

@@ -41,8 +41,7 @@ func (p *patient) do(what string, step func() error) {
 		case err == nil:
 			return
 		case errors.Is(err, checkpoint.ErrPostponed) && attempt < 5:
-		case p.fault.SyncFailed(),
-			runtime.GOOS == "windows" && errors.Is(err, filesystem.ErrInDoubt): // it opens a paged file again after its rename
+		case p.fault.SyncFailed():
 			p.halted = true
 		default:
 			p.node.t.Fatalf("%s: %v", what, err)
@@ -89,11 +88,7 @@ func (p *patient) live() {
 		return
 	}
 	_ = n.store.Close() // it has nothing to write
-	converted := n.store.Conversion().Files == 0
 	n.store = checkpoint.New(n, n, actors.NoMetrics)
-	if converted {
-		n.store.UseSorted()
-	}
 	p.handle = n.group("g").handle
 	p.do("open", func() error { return p.continueFrom(p.handle.Last()) })
 	p.written = nil
@@ -108,19 +103,12 @@ func TestShortageAtEveryOperationIsNoDamage(t *testing.T) {
 		root := memoryDir(t)
 		n := openNode(t, filepath.Join(root, "snapshots", "states"))
 		n.Shrink()
+		n.store.LowerLimits(&lowered.Limits{lowered.ScrubInterval: int64(3 * time.Second)})
 		p := &patient{group: n.group("g"), fault: fault}
 		fault.Arm(root)
 		p.live()
-		if !p.halted {
-			p.written = p.model
-			n.store.UseSorted()
-			n.store.LowerLimits(&lowered.Limits{lowered.ScrubInterval: int64(3 * time.Second)})
-			n.tend(2 * time.Second)
-			p.live()
-		}
 		fault.Disarm()
 		if !p.halted {
-			n.store.UseSorted()
 			p.write(0, 8, 0)
 			p.write(0, 1, 10)
 			if n.tend(70 * time.Second); n.size("*") > 1000 || p.halted {
@@ -139,7 +127,6 @@ func TestFailedSyncOfNamesIsNotRepeated(t *testing.T) {
 		t.Skip("directories aren't synced")
 	}
 	n, syncs := newNode(t), 0
-	n.store.UseSorted()
 	g := n.group("g")
 	g.set(0, 10, 10)
 	defer filesystem.Intercept(func(op, path string) error {

@@ -26,7 +26,6 @@ type Store struct {
 	meter  meters
 
 	enabled atomic.Bool
-	sorted  atomic.Bool   // see UseSorted
 	largest atomic.Uint64 // the highest Size.Records at the last Tend
 	records atomic.Uint64 // their sum
 
@@ -35,12 +34,11 @@ type Store struct {
 	nearReserve atomic.Bool
 	spent       atomic.Bool
 
-	mu         sync.Mutex
-	groups     []*group // in the order in which they were first used
-	byName     map[string]*group
-	closed     bool
-	written    []merger // the files that have got a checkpoint since the last Tend
-	conversion Conversion
+	mu      sync.Mutex
+	groups  []*group // in the order in which they were first used
+	byName  map[string]*group
+	closed  bool
+	written []merger // the files that have got a checkpoint since the last Tend
 
 	room    claims
 	scratch scratch
@@ -53,10 +51,8 @@ type meters struct {
 	postponed   actors.Counter
 	fileBytes   actors.Gauge
 	layers      actors.Gauge
-	unconverted actors.Gauge
 	exported    actors.Counter
 	imported    actors.Counter
-	converted   actors.Counter
 	scrubbed    actors.Counter
 }
 
@@ -71,14 +67,12 @@ func New(disk Disk, export stored.Exporter, m actors.Metrics) *Store {
 		postponed:   m.Counter("rivven_state_postponed_total", "Operations on state files that were put off for lack of space, file descriptors, memory or access."),
 		fileBytes:   m.Gauge("rivven_state_file_bytes", "Size of the state files of running replicas."),
 		layers:      m.Gauge("rivven_state_layers", "The highest number of layers in a state file."),
-		unconverted: m.Gauge("rivven_state_unconverted_bytes", "Records that are still in state files of the format before feature level 5."),
 		exported:    streamed("export"),
 		imported:    streamed("import"),
-		converted:   streamed("compaction"), // the label is released
 		scrubbed:    streamed("scrub"),
 	}}
 	s.scratch.disk = disk
-	s.scratch.size = m.Gauge("rivven_state_temporary_bytes", "Size of temporary files: snapshots, a state file that is being converted, and what only a backup still needs.")
+	s.scratch.size = m.Gauge("rivven_state_temporary_bytes", "Size of temporary files: snapshots, and what only a backup still needs.")
 	s.scratch.refused = m.Counter("rivven_state_temporary_refused_total", "Temporary files that were given up because they would have taken the disk's reserve.")
 	return s
 }
@@ -105,17 +99,6 @@ func (s *Store) Enable() {
 			g.wakeOwner()
 		}
 	}
-}
-
-// UseSorted makes new files [Sorted], and begins to convert the others. Like Enable, it is called when
-// no node may go back to a version that can't read them.
-func (s *Store) UseSorted() { s.sorted.Store(true) }
-
-func (s *Store) create(group string) (File, error) {
-	if s.sorted.Load() {
-		return s.disk.Create(group, Sorted)
-	}
-	return s.disk.Create(group, Paged)
 }
 
 func (s *Store) all() []*group {
@@ -283,7 +266,6 @@ func (g *group) close() (err error) {
 	for len(g.pins) > 0 {
 		g.unpin(g.pins[0])
 	}
-	g.abandonCopy()
 	g.store.scratch.set(&g.upkeep.held, 0)
 	if g.file != nil {
 		err = g.file.Close()

@@ -19,14 +19,14 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
 )
 
-func check(t *testing.T, err error) {
+func check(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
 	}
 }
 
-// node is a store with real files, on a disk that has a capacity and counts what is done to it.
+// node is a store with real files, on a disk that has a capacity.
 type node struct {
 	*statefile.Disk
 	t        *testing.T
@@ -34,8 +34,6 @@ type node struct {
 	capacity uint64 // 0: unknown
 	store    *checkpoint.Store
 	now      time.Duration
-	created  map[string]int // files, by group
-	refusal  error          // of Create
 }
 
 func newNode(t *testing.T) *node { return openNode(t, memoryDir(t)) }
@@ -51,7 +49,7 @@ func memoryDir(t *testing.T) string {
 }
 
 func openNode(t *testing.T, dir string) *node {
-	n := &node{t: t, dir: dir, created: map[string]int{}, now: time.Second}
+	n := &node{t: t, dir: dir, now: time.Second}
 	var err error
 	n.Disk, err = statefile.OpenDisk(n.dir, []string{"g"}, 64<<10, actors.NoMetrics)
 	check(t, err)
@@ -60,28 +58,17 @@ func openNode(t *testing.T, dir string) *node {
 	return n
 }
 
-func inBothFormats(t *testing.T, test func(*testing.T, *node)) {
-	t.Run("paged", func(t *testing.T) { test(t, newNode(t)) })
-	t.Run("sorted", func(t *testing.T) {
-		n := newNode(t)
-		n.store.UseSorted()
-		test(t, n)
-	})
-}
-
-func (n *node) Create(group string, format checkpoint.Format) (checkpoint.File, error) {
-	if n.refusal != nil {
-		return nil, n.refusal
-	}
-	n.created[group]++
-	return n.Disk.Create(group, format)
-}
-
 func (n *node) Free() (uint64, bool) {
 	if n.capacity == 0 {
 		return 0, false
 	}
 	return n.capacity - min(n.capacity, n.size("*")), true
+}
+
+// isCramped reports whether less than the reserve is free.
+func (n *node) isCramped() bool {
+	disk := n.store.Measure()
+	return disk.Free < disk.Reserve()
 }
 
 func (n *node) size(pattern string) (bytes uint64) {
@@ -185,23 +172,21 @@ func readAll(data io.ReadCloser) ([]byte, error) {
 }
 
 func TestDeletesGiveRoomBackToAFullDisk(t *testing.T) {
-	inBothFormats(t, func(t *testing.T, n *node) {
-		g := n.group("g")
-		g.set(0, 4000, 1000)
-		g.set(10, 3990, 0)
-		n.capacity = n.size("*") + 100<<10
-		n.store.SetReserve(1 << 20)
-		n.tend(3 * time.Second)
-		if size := n.size("*"); size > 100<<10 || n.store.Cramped() {
-			t.Errorf("the files still have %d bytes", size)
-		}
-	})
+	n := newNode(t)
+	g := n.group("g")
+	g.set(0, 4000, 1000)
+	g.set(10, 3990, 0)
+	n.capacity = n.size("*") + 100<<10
+	n.store.SetReserve(1 << 20)
+	n.tend(3 * time.Second)
+	if size := n.size("*"); size > 100<<10 || n.isCramped() {
+		t.Errorf("the files still have %d bytes", size)
+	}
 }
 
 func TestIdleStoreWritesNothing(t *testing.T) {
 	n, syncs := newNode(t), 0
 	n.ObserveSyncs(func(string) { syncs++ })
-	n.store.UseSorted()
 	g := n.group("g")
 	for i := range 3 {
 		g.set(i, 10, 100)
@@ -221,85 +206,81 @@ func TestIdleStoreWritesNothing(t *testing.T) {
 
 func TestKeptSnapshotsTakeRoomOneAtATime(t *testing.T) {
 	const groups, size, reserve = 4, 1 << 20, 1 << 20
-	inBothFormats(t, func(t *testing.T, n *node) {
-		var all []*group
-		var want [][]byte
-		for i := range groups {
-			g := n.group(fmt.Sprint("g", i))
-			g.set(0, size/1000, 1000)
-			all, want = append(all, g), append(want, g.snapshot())
+	n := newNode(t)
+	var all []*group
+	var want [][]byte
+	for i := range groups {
+		g := n.group(fmt.Sprint("g", i))
+		g.set(0, size/1000, 1000)
+		all, want = append(all, g), append(want, g.snapshot())
+	}
+	n.tend(time.Second)
+	n.store.SetReserve(reserve)
+	n.capacity = n.size("*") + 2*size + reserve
+	var kept []io.ReadCloser
+	for _, g := range all {
+		kept = append(kept, g.keep())
+		for i := range 3 {
+			g.set(10*i, 10, 1000)
 		}
-		n.tend(time.Second)
-		n.store.SetReserve(reserve)
-		n.capacity = n.size("*") + 2*size + reserve
-		var kept []io.ReadCloser
-		for _, g := range all {
-			kept = append(kept, g.keep())
-			for i := range 3 { // the third one reuses pages of the kept checkpoint
-				g.set(10*i, 10, 1000)
-			}
+	}
+	for i, data := range kept {
+		first := make([]byte, 1)
+		_, err := data.Read(first)
+		check(t, err)
+		if temporary := n.size("*.tmp"); temporary > 3*size/2 || n.isCramped() {
+			t.Errorf("temporary files have %d bytes, and the disk is cramped: %v", temporary, n.isCramped())
 		}
-		for i, data := range kept {
-			first := make([]byte, 1)
-			_, err := data.Read(first)
-			check(t, err)
-			if temporary := n.size("*.tmp"); temporary > 3*size/2 || n.store.Cramped() {
-				t.Errorf("temporary files have %d bytes, and the disk is cramped: %v", temporary, n.store.Cramped())
-			}
-			if rest, err := readAll(data); err != nil || !bytes.Equal(slices.Concat(first, rest), want[i]) {
-				t.Errorf("group %d has another snapshot: %v", i, err)
-			}
+		if rest, err := readAll(data); err != nil || !bytes.Equal(slices.Concat(first, rest), want[i]) {
+			t.Errorf("group %d has another snapshot: %v", i, err)
 		}
-		if temporary := n.size("*.tmp"); temporary > 0 {
-			t.Errorf("%d bytes of temporary files are left", temporary)
-		}
-	})
+	}
+	if temporary := n.size("*.tmp"); temporary > 0 {
+		t.Errorf("%d bytes of temporary files are left", temporary)
+	}
 }
 
 func TestKeptSnapshotOutlastsGrowthAndItsReplica(t *testing.T) {
-	inBothFormats(t, func(t *testing.T, n *node) {
-		g := n.group("g")
-		g.set(0, 300, 1000)
-		want, kept := g.snapshot(), g.keep()
-		for i := range 4 {
-			g.set(100+i*10, 2000<<i, 500)
-		}
-		n.tend(time.Minute)
-		check(t, n.store.Remove("g"))
-		if got, err := readAll(kept); err != nil || !bytes.Equal(got, want) || n.size("*") > 0 {
-			t.Errorf("the snapshot has %d bytes, want %d, and %d are left on the disk: %v", len(got), len(want), n.size("*"), err)
-		}
-	})
+	n := newNode(t)
+	g := n.group("g")
+	g.set(0, 300, 1000)
+	want, kept := g.snapshot(), g.keep()
+	for i := range 4 {
+		g.set(100+i*10, 2000<<i, 500)
+	}
+	n.tend(time.Minute)
+	check(t, n.store.Remove("g"))
+	if got, err := readAll(kept); err != nil || !bytes.Equal(got, want) || n.size("*") > 0 {
+		t.Errorf("the snapshot has %d bytes, want %d, and %d are left on the disk: %v", len(got), len(want), n.size("*"), err)
+	}
 }
 
 // The backup fails, and the partition goes on.
 func TestKeptSnapshotDoesNotTakeTheReserve(t *testing.T) {
 	const reserve = 6 << 20
-	inBothFormats(t, func(t *testing.T, n *node) {
-		g := n.group("g")
-		for range 2 {
-			g.set(0, 2000, 1000)
-		}
+	n := newNode(t)
+	g := n.group("g")
+	for range 2 {
+		g.set(0, 2000, 1000)
+	}
+	n.tend(time.Minute)
+	n.store.SetReserve(reserve)
+	n.capacity = n.size("*") + reserve + 1<<20
+	kept := g.keep()
+	for range 2 {
+		g.set(0, 2000, 1000)
 		n.tend(time.Minute)
-		n.store.SetReserve(reserve)
-		n.capacity = n.size("*") + reserve + 1<<20
-		kept := g.keep()
-		for range 2 {
-			g.set(0, 2000, 1000)
-			n.tend(time.Minute)
-		}
-		if _, err := readAll(kept); !errors.Is(err, checkpoint.ErrUnpinned) || g.handle.Err() != nil {
-			t.Errorf("the read ends with %v, and the replica is told %v", err, g.handle.Err())
-		}
-		if len(g.snapshot()) < 2000*1000 {
-			t.Error("a disk without room beyond its reserve gives no snapshot")
-		}
-	})
+	}
+	if _, err := readAll(kept); !errors.Is(err, checkpoint.ErrUnpinned) || g.handle.Err() != nil {
+		t.Errorf("the read ends with %v, and the replica is told %v", err, g.handle.Err())
+	}
+	if len(g.snapshot()) < 2000*1000 {
+		t.Error("a disk without room beyond its reserve gives no snapshot")
+	}
 }
 
 func TestGroupBetweenTwoCheckpointsIsNotIdle(t *testing.T) {
 	n := newNode(t)
-	n.store.UseSorted()
 	g := n.group("g")
 	g.set(0, 2000, 1000)
 	g.set(0, 1000, 1000)

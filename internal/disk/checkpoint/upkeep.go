@@ -25,8 +25,6 @@ const (
 // tending is the state of [Store.Tend].
 type tending struct {
 	lookAt    time.Duration
-	copying   *group
-	copyAt    time.Duration // of its next part
 	scrubbing *group
 	scrubAt   time.Duration // of its next part
 	merging   merging
@@ -42,18 +40,12 @@ type upkeep struct {
 	mergeAt   time.Duration // the earliest time of the next merge
 	held      uint64        // what only older trees need, which is counted as a temporary file
 	wipe      fileWipe
-
-	copy     File          // nil unless the file is being converted
-	copyAt   time.Duration // the earliest time of the next attempt
-	copyErr  error         // of the last attempt
-	copiedTo string        // the copy has the records below this key
-	copied   uint64        // the size with which it is counted as a temporary file
 }
 
 // LowerLimits must be called by the goroutine that calls [Store.Tend].
 func (s *Store) LowerLimits(low *lowered.Limits) { s.tending.low = low }
 
-// Tend does the next bounded step of merging, converting and scrubbing files, and returns the time until it is
+// Tend does the next bounded step of merging and scrubbing files, and returns the time until it is
 // to be called again. now is that of a monotonic clock. Only one goroutine may call it at a time.
 func (s *Store) Tend(now time.Duration) time.Duration {
 	t := &s.tending
@@ -61,20 +53,12 @@ func (s *Store) Tend(now time.Duration) time.Duration {
 		t.lookAt = now + tendInterval
 		s.look(now)
 	}
-	if t.copying != nil && now >= t.copyAt {
-		if t.copyAt = now + copyPause; t.copying.step(now, (*group).copyPart) {
-			t.copying, t.lookAt = nil, now+copyPause
-		}
-	}
 	if t.scrubbing != nil && now >= t.scrubAt {
 		if t.scrubAt = now + scrubPause; t.scrubbing.step(now, (*group).scrubPart) {
 			t.scrubbing, t.lookAt = nil, min(t.lookAt, t.scrubAt)
 		}
 	}
 	next := min(t.lookAt, now+s.merge(now))
-	if t.copying != nil {
-		next = min(next, t.copyAt)
-	}
 	if t.scrubbing != nil {
 		next = min(next, t.scrubAt)
 	}
@@ -99,8 +83,7 @@ type survey struct {
 	total, largest, records uint64
 	piece                   uint64
 	layers                  int
-	conversion              Conversion
-	toCopy, toScrub         earliest
+	toScrub                 earliest
 }
 
 // look measures all files, and chooses the work for the next second.
@@ -109,17 +92,13 @@ func (s *Store) look(now time.Duration) {
 	for _, g := range s.all() {
 		g.step(now, found.add)
 	}
-	t.copying, t.scrubbing = cmp.Or(t.copying, found.toCopy.group), cmp.Or(t.scrubbing, found.toScrub.group)
+	t.scrubbing = cmp.Or(t.scrubbing, found.toScrub.group)
 	s.largest.Store(found.largest)
 	s.records.Store(found.records)
 	s.judge()
 	s.room.held.Store(found.piece)
 	s.meter.fileBytes.Set(float64(found.total))
 	s.meter.layers.Set(float64(found.layers))
-	s.meter.unconverted.Set(float64(found.conversion.Bytes))
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.conversion = found.conversion
 }
 
 func (s *survey) add(g *group, now time.Duration) (done bool) {
@@ -140,9 +119,7 @@ func (s *survey) add(g *group, now time.Duration) (done bool) {
 	if now >= u.scrubAt {
 		s.toScrub.offer(g, u.scrubAt)
 	}
-	if g.file.Format() == Paged {
-		s.addPaged(g, size, now)
-	} else if size.Layers > 0 && now >= u.mergeAt {
+	if size.Layers > 0 && now >= u.mergeAt {
 		t.merging.add(merger{g, g.file, now >= u.idleAt})
 	}
 	g.releaseOldTrees(size, s.free, now)
@@ -168,7 +145,6 @@ func (g *group) step(now time.Duration, f func(*group, time.Duration) bool) (don
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.file == nil || g.err() != nil {
-		g.abandonCopy()
 		return true
 	}
 	return f(g, now)

@@ -29,7 +29,7 @@ func (s *Store) Wipe(name string, index uint64) (waits string, err error) {
 		return "the state file waits for a checkpoint", nil
 	}
 	for w := &g.upkeep.wipe; w.done < index; w.done, w.file = w.begun, nil {
-		begin := w.file != g.file // also after a conversion
+		begin := w.file != g.file
 		if begin {
 			w.begun, w.file = last.Ref.Index, g.file
 		}

@@ -94,21 +94,18 @@ func (g *group) checkWipe(between func()) {
 }
 
 func TestWipeRemovesHiddenRecordsAndTheirKeys(t *testing.T) {
-	inBothFormats(t, func(t *testing.T, n *node) {
-		g := n.buried(200)
-		n.store.UseSorted()
-		g.checkWipe(n.second)
-		g.mark(false)
-		g.mark(true)
-		g.checkWipe(n.second)
-		g.set(0, 0, 0)
-		g.checkWipe(func() { t.Fatal("a file without garbage is rewritten") })
-	})
+	n := newNode(t)
+	g := n.buried(200)
+	g.checkWipe(n.second)
+	g.mark(false)
+	g.mark(true)
+	g.checkWipe(n.second)
+	g.set(0, 0, 0)
+	g.checkWipe(func() { t.Fatal("a file without garbage is rewritten") })
 }
 
 func TestWipeEndsWhileCheckpointsOutrunTheMerges(t *testing.T) {
 	n := newNode(t)
-	n.store.UseSorted()
 	g := n.buried(200)
 	g.checkWipe(func() {
 		for range 6 {
@@ -121,7 +118,6 @@ func TestWipeEndsWhileCheckpointsOutrunTheMerges(t *testing.T) {
 func TestWipeWaitsForBackups(t *testing.T) {
 	for _, removed := range []bool{false, true} {
 		n := newNode(t)
-		n.store.UseSorted()
 		g, unlisted := n.buried(50), new(checkpoint.UnlistedWait)
 		g.mark(false)
 		backup := g.keep()
@@ -148,7 +144,6 @@ func TestWipeWaitsForBackups(t *testing.T) {
 
 func TestWipeWaitsForRoom(t *testing.T) {
 	n := newNode(t)
-	n.store.UseSorted()
 	g := n.buried(200)
 	n.capacity = n.size("*") + 1000
 	if waits := g.wipe(n.second); !strings.Contains(waits, "lacks room") {
@@ -164,7 +159,6 @@ func TestWipeSurvivesPowerFailureAtEveryPoint(t *testing.T) {
 	}
 	r, n, cut := rand.New(rand.NewPCG(1, 1)), newNode(t), func() {}
 	disk := &powerDisk{t: t, dir: n.dir}
-	n.store.UseSorted()
 	n.ObserveSyncs(func(path string) {
 		cut()
 		disk.noteSync(path)
@@ -187,7 +181,6 @@ func TestWipeSurvivesPowerFailureAtEveryPoint(t *testing.T) {
 func TestWipeOutlastsAShortageAtEveryOperation(t *testing.T) {
 	faults.Each(t, await.ScaleLong(11, 1), func(t *testing.T, fault *faults.Fault) {
 		n := newNode(t)
-		n.store.UseSorted()
 		g := n.buried(20)
 		fault.Arm(n.dir)
 		waits := g.wipe(n.second)

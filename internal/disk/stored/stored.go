@@ -157,18 +157,13 @@ func NewVersion(tree Tree, damaged func(error) error) *Version {
 	return &Version{tree: tree, damaged: damaged}
 }
 
-// Replace makes the version read an equal tree. The old one is not read once it has returned.
-func (v *Version) Replace(tree Tree) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	v.tree = tree
-}
-
 // Retire ends all reading. v may be nil.
 func (v *Version) Retire() {
 	if v != nil {
 		v.retired.Store(true)
-		v.Replace(nil)
+		v.mu.Lock()
+		defer v.mu.Unlock()
+		v.tree = nil
 	}
 }
 

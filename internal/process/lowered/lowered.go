@@ -52,7 +52,6 @@ const (
 	CheckpointChanges
 
 	// Of the upkeep of state files.
-	CopyPartBytes
 	ScrubInterval
 	ScrubPartBytes
 

@@ -40,7 +40,7 @@ func writeRecords(b *testing.B, f checkpoint.File, numbers []int, sign int64) {
 func filledFile(b *testing.B) checkpoint.File {
 	d, err := OpenDisk(b.TempDir(), []string{group}, 8<<20, actors.NoMetrics)
 	check(b, err)
-	f, err := d.Create(group, checkpoint.Sorted)
+	f, err := d.Create(group)
 	check(b, err)
 	check(b, f.Publish())
 	all := make([]int, benchRecords)

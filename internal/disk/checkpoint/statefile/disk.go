@@ -1,11 +1,5 @@
 // Package statefile is the directory with the state files of a node. Package sorted has their present
-// format. The paged format of this package is still written while a cluster may go back to a release
-// that reads no other, and is converted after that.
-//
-// bbolt writes paged files, and is open only for that. It has no checksums for data, trusts every
-// page, and reads through a memory map, where a slow disk stops a processor and a bad sector ends
-// the process. So records have checksums here, and are read with package boltfile into a cache of
-// verified pages. Before bbolt changes a page, that page is verified, too.
+// format. The releases 0.3 and 0.4 wrote paged files, which are converted when they are opened.
 package statefile
 
 import (
@@ -32,11 +26,13 @@ const fileSuffix = ".db"
 type Disk struct {
 	dir    string
 	sorted *sorted.Directory
-	cache  *cache
-	synced func(path string)
+	cache  *sorted.Cache
+	free   func() (uint64, bool)
 
-	mu      sync.Mutex
-	numbers map[string]uint64 // of the groups' paged files
+	converting sync.Mutex // held for a conversion, so that the disk needs room for only one copy
+
+	mu    sync.Mutex
+	paged map[string]string // the paths of the groups' paged files
 }
 
 var _ checkpoint.Disk = (*Disk)(nil)
@@ -45,7 +41,8 @@ var _ checkpoint.Disk = (*Disk)(nil)
 // crash has left, and the files of all groups but the given ones. cacheBytes bounds what is kept of
 // them in memory.
 func OpenDisk(dir string, groups []string, cacheBytes uint64, m actors.Metrics) (*Disk, error) {
-	d := &Disk{dir: dir, cache: newCache(cacheBytes, m), numbers: map[string]uint64{}, synced: func(string) {}}
+	d := &Disk{dir: dir, cache: sorted.NewCache(cacheBytes, m), paged: map[string]string{}}
+	d.free = d.Free
 	groups = slices.Sorted(slices.Values(groups))
 	isKnown := func(group string) bool {
 		_, known := slices.BinarySearch(groups, group)
@@ -53,19 +50,22 @@ func OpenDisk(dir string, groups []string, cacheBytes uint64, m actors.Metrics) 
 	}
 	entries, err := filesystem.ReadDir(dir)
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
-		d.sorted, err = sorted.OpenDirectory(dir, isKnown, d.cache.blocks, m)
+		d.sorted, err = sorted.OpenDirectory(dir, isKnown, d.cache, m)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("open the state files: %w", err)
 	}
+	numbers := map[string]uint64{}
 	for _, e := range entries {
-		if n, ok := sorted.ParseName(e.Name(), fileSuffix); ok && isKnown(n.Group) && !d.sorted.Has(n.Group) && n.Number > d.numbers[n.Group] {
-			d.numbers[n.Group] = n.Number
+		n, isPaged := sorted.ParseName(e.Name(), fileSuffix)
+		if isPaged && isKnown(n.Group) && !d.sorted.Has(n.Group) && n.Number > numbers[n.Group] {
+			numbers[n.Group] = n.Number
+			d.paged[n.Group] = filepath.Join(dir, e.Name())
 			d.sorted.KeepStem(n.Group, n.Stem)
 		}
 	}
 	for _, e := range entries {
-		if n, ok := sorted.ParseName(e.Name(), fileSuffix); ok && n.Number != d.numbers[n.Group] {
+		if n, isPaged := sorted.ParseName(e.Name(), fileSuffix); isPaged && n.Number != numbers[n.Group] {
 			if err := filesystem.Remove(filepath.Join(dir, e.Name())); err != nil {
 				return nil, fmt.Errorf("remove a state file that is no longer needed: %w", err)
 			}
@@ -74,62 +74,27 @@ func OpenDisk(dir string, groups []string, cacheBytes uint64, m actors.Metrics) 
 	return d, nil
 }
 
-func (d *Disk) path(group string, number uint64) string {
-	return filepath.Join(d.dir, fmt.Sprintf("%s.%d%s", d.sorted.Stem(group), number, fileSuffix))
-}
-
-func (d *Disk) number(group string) uint64 {
+// pagedPath returns "" if the group has no paged file.
+func (d *Disk) pagedPath(group string) string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.numbers[group]
+	return d.paged[group]
 }
 
-func (d *Disk) setNumber(group string, number uint64) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.numbers[group] = number; number == 0 {
-		delete(d.numbers, group)
-	}
-}
-
-// Open implements [checkpoint.Disk].
+// Open implements [checkpoint.Disk]. It takes as long as a copy of the state if that is in a paged file.
 func (d *Disk) Open(group string) (checkpoint.File, error) {
-	if d.sorted.Has(group) {
-		f, err := d.sorted.Open(group)
-		if err != nil {
-			return nil, err
-		}
-		return f, nil
+	if err := d.convert(group); err != nil || !d.sorted.Has(group) {
+		return nil, err
 	}
-	number := d.number(group)
-	if number == 0 {
-		return nil, nil
-	}
-	f := &file{disk: d, group: group, number: number, path: d.path(group, number)}
-	if err := f.open(); err != nil {
-		return nil, errors.Join(fmt.Errorf("%s: %w", f.path, err), f.Close())
+	f, err := d.sorted.Open(group)
+	if err != nil {
+		return nil, err
 	}
 	return f, nil
 }
 
 // Create implements [checkpoint.Disk].
-func (d *Disk) Create(group string, format checkpoint.Format) (checkpoint.File, error) {
-	if format == checkpoint.Sorted {
-		return d.sorted.Create(group, func() { d.setNumber(group, 0) }), nil
-	}
-	empty, err := d.sorted.CreateTemp()
-	if err != nil {
-		return nil, err
-	}
-	f := &file{disk: d, group: group, path: empty.Name()}
-	if err = empty.Close(); err == nil {
-		err = f.create()
-	}
-	if err != nil {
-		return nil, errors.Join(err, f.Close())
-	}
-	return f, nil
-}
+func (d *Disk) Create(group string) (checkpoint.File, error) { return d.sorted.Create(group), nil }
 
 // Remove implements [checkpoint.Disk].
 func (d *Disk) Remove(group string) error {
@@ -140,14 +105,16 @@ func (d *Disk) Remove(group string) error {
 }
 
 func (d *Disk) removePaged(group string) error {
-	number := d.number(group)
-	if number == 0 {
+	path := d.pagedPath(group)
+	if path == "" {
 		return nil
 	}
-	if err := d.sorted.RemoveDurably(d.path(group, number)); err != nil {
+	if err := d.sorted.RemoveDurably(path); err != nil {
 		return err
 	}
-	d.setNumber(group, 0)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	delete(d.paged, group)
 	return nil
 }
 
@@ -163,7 +130,7 @@ func (d *Disk) Unlisted() (names []string, err error) {
 	}
 	for _, e := range entries {
 		n, isPaged := sorted.ParseName(e.Name(), fileSuffix)
-		if isPaged && n.Number != d.number(n.Group) || d.sorted.IsUnlisted(e.Name()) {
+		if isPaged && d.sorted.Has(n.Group) || d.sorted.IsUnlisted(e.Name()) {
 			names = append(names, e.Name())
 		}
 	}
@@ -172,17 +139,17 @@ func (d *Disk) Unlisted() (names []string, err error) {
 
 // ObserveSyncs lets f see each file and directory that was just synced, so that a simulation knows
 // what a power failure leaves. It must be called before the disk is used.
-func (d *Disk) ObserveSyncs(f func(path string)) {
-	d.synced = f
-	d.sorted.ObserveSyncs(f)
-}
+func (d *Disk) ObserveSyncs(f func(path string)) { d.sorted.ObserveSyncs(f) }
+
+// SetFree lets a test say how much room a conversion finds. It must be called before the disk is used.
+func (d *Disk) SetFree(free func() (uint64, bool)) { d.free = free }
 
 // Shrink is for tests, see [sorted.Directory.Shrink].
 func (d *Disk) Shrink() { d.sorted.Shrink() }
 
 // DelayReads makes each block that the cache lacks take a time to read, as if the system had not cached it
 // either. It is for measurements, and may be called at any time.
-func (d *Disk) DelayReads(delay time.Duration) { d.cache.blocks.DelayReads(delay) }
+func (d *Disk) DelayReads(delay time.Duration) { d.cache.DelayReads(delay) }
 
 // Temp implements [checkpoint.Disk].
 func (d *Disk) Temp() (checkpoint.Temp, error) {

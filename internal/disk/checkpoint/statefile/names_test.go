@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
 	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem/faults"
 	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
 )
@@ -19,14 +18,8 @@ var (
 	caseGroups   = []string{"cart.7.0", "Cart.7.0", "cArt.7.0"}
 )
 
-func inBothFormats(t *testing.T, test func(t *testing.T, dir string, format checkpoint.Format)) {
-	for name, format := range map[string]checkpoint.Format{"paged": checkpoint.Paged, "sorted": checkpoint.Sorted} {
-		t.Run(name, func(t *testing.T) { test(t, filepath.Join(quickDir(t), "states"), format) })
-	}
-}
-
 // writeGroups opens the directory again, and adds a checkpoint to each group. Groups that exist must still have their last checkpoint.
-func writeGroups(t *testing.T, dir string, format checkpoint.Format, groups []string, exist bool) *Disk {
+func writeGroups(t *testing.T, dir string, groups []string, exist bool) *Disk {
 	t.Helper()
 	d, err := OpenDisk(dir, groups, 64<<10, actors.NoMetrics)
 	check(t, err)
@@ -37,7 +30,7 @@ func writeGroups(t *testing.T, dir string, format checkpoint.Format, groups []st
 			t.Fatalf("group %s has the file %v, and should have its own: %t", group, f, exist)
 		}
 		if !exist {
-			f, err = d.Create(group, format)
+			f, err = d.Create(group)
 			check(t, err)
 			check(t, f.Publish())
 		}
@@ -61,37 +54,35 @@ func fileNames(t *testing.T, dir string) (names []string) {
 }
 
 func TestGroupsMayBeNamedLikeDevices(t *testing.T) {
-	inBothFormats(t, func(t *testing.T, dir string, format checkpoint.Format) {
-		stop := faults.ReserveDevices()
-		defer stop()
-		writeGroups(t, dir, format, deviceGroups, false)
-		writeGroups(t, dir, format, deviceGroups, true)
-		stop() // the directory has moved to Linux
-		d := writeGroups(t, dir, format, deviceGroups, true)
-		for _, group := range deviceGroups {
-			check(t, d.Remove(group))
-		}
-		if left := fileNames(t, dir); len(left) > 0 {
-			t.Errorf("the removed groups have left %q", left)
-		}
-	})
+	dir := filepath.Join(quickDir(t), "states")
+	stop := faults.ReserveDevices()
+	defer stop()
+	writeGroups(t, dir, deviceGroups, false)
+	writeGroups(t, dir, deviceGroups, true)
+	stop() // the directory has moved to Linux
+	d := writeGroups(t, dir, deviceGroups, true)
+	for _, group := range deviceGroups {
+		check(t, d.Remove(group))
+	}
+	if left := fileNames(t, dir); len(left) > 0 {
+		t.Errorf("the removed groups have left %q", left)
+	}
 }
 
 func TestGroupsMayDifferOnlyInCase(t *testing.T) {
-	inBothFormats(t, func(t *testing.T, dir string, format checkpoint.Format) {
-		if runtime.GOOS == "linux" { // so that the file system seems to ignore case
-			check(t, os.Symlink("states", filepath.Join(filepath.Dir(dir), "STATES")))
+	dir := filepath.Join(quickDir(t), "states")
+	if runtime.GOOS == "linux" { // so that the file system seems to ignore case
+		check(t, os.Symlink("states", filepath.Join(filepath.Dir(dir), "STATES")))
+	}
+	writeGroups(t, dir, caseGroups, false)
+	writeGroups(t, dir, caseGroups, true)
+	seen := map[string]string{}
+	for _, name := range fileNames(t, dir) {
+		if other, clash := seen[strings.ToLower(name)]; clash && runtime.GOOS == "linux" {
+			t.Errorf("%s and %s would be the same file", name, other)
 		}
-		writeGroups(t, dir, format, caseGroups, false)
-		writeGroups(t, dir, format, caseGroups, true)
-		seen := map[string]string{}
-		for _, name := range fileNames(t, dir) {
-			if other, clash := seen[strings.ToLower(name)]; clash && runtime.GOOS == "linux" {
-				t.Errorf("%s and %s would be the same file", name, other)
-			}
-			seen[strings.ToLower(name)] = name
-		}
-	})
+		seen[strings.ToLower(name)] = name
+	}
 }
 
 // Release 0.6 would remove files with other names after a rollback.
@@ -99,17 +90,16 @@ func TestFilesHaveTheNamesOfTheirGroupsWhereThatWorks(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("other systems may refuse or confuse these names")
 	}
-	inBothFormats(t, func(t *testing.T, dir string, format checkpoint.Format) {
-		groups := slices.Concat(caseGroups, deviceGroups)
-		writeGroups(t, dir, format, groups, false)
-		writeGroups(t, dir, format, groups, true)
-		for _, group := range groups {
-			if own, err := filepath.Glob(filepath.Join(dir, group+".*")); len(own) == 0 {
-				t.Errorf("group %s has no file with its name: %v", group, err)
-			}
+	dir := filepath.Join(quickDir(t), "states")
+	groups := slices.Concat(caseGroups, deviceGroups)
+	writeGroups(t, dir, groups, false)
+	writeGroups(t, dir, groups, true)
+	for _, group := range groups {
+		if own, err := filepath.Glob(filepath.Join(dir, group+".*")); len(own) == 0 {
+			t.Errorf("group %s has no file with its name: %v", group, err)
 		}
-		if names := strings.Join(fileNames(t, dir), " "); strings.Contains(names, "%") {
-			t.Errorf("some names are escaped: %s", names)
-		}
-	})
+	}
+	if names := strings.Join(fileNames(t, dir), " "); strings.Contains(names, "%") {
+		t.Errorf("some names are escaped: %s", names)
+	}
 }

@@ -1,14 +1,14 @@
 package statefile
 
 import (
-	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"golang.org/x/sys/unix"
 
-	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
+	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
 )
 
 // dirtyPages returns how many pages of a file a power failure would lose.
@@ -30,18 +30,12 @@ func TestPublishedFileHasNoDirtyPages(t *testing.T) {
 	if check(t, err); dirtyPages(t, unsynced) == 0 {
 		t.Skip("this file system shows no dirty pages")
 	}
-	for _, format := range []checkpoint.Format{checkpoint.Paged, checkpoint.Sorted} {
-		checkSyncs(t, format)
-	}
-}
-
-func checkSyncs(t *testing.T, format checkpoint.Format) {
-	disk, r := openDisk(t, t.TempDir()), rand.New(rand.NewPCG(1, 1))
-	f, err := disk.Create(group, format)
+	disk := openDisk(t, t.TempDir())
+	f, err := disk.Create(group)
 	check(t, err)
 	defer func() { check(t, f.Close()) }()
 	write := func() {
-		_, changes := model{}.change(r, 20, 100, 0.1)
+		changes := stored.Changes{Sorted: slices.Values([]stored.Change{{Key: "k", Value: make([]byte, 10_000)}})}
 		check(t, f.Write(changes, []byte("head")))
 	}
 	requireClean := func(after string) {
@@ -60,7 +54,7 @@ func checkSyncs(t *testing.T, format checkpoint.Format) {
 	requireClean("Publish")
 	write()
 	requireClean("a checkpoint")
-	_, release := f.Pin(disk.Temp)
+	_, release := f.Pin()
 	defer release()
 	write()
 	requireClean("a checkpoint of a pinned file")

@@ -53,7 +53,6 @@ type Cache struct {
 	first, last *node
 	count       int
 	bytes       uint64
-	lent        uint64
 }
 
 // NewCache returns a cache with a limit in bytes.
@@ -68,30 +67,22 @@ func NewCache(limit uint64, m actors.Metrics) *Cache {
 // DelayReads makes each miss take a time, as if the system had not cached the block either.
 func (c *Cache) DelayReads(delay time.Duration) { c.delay.Store(int64(delay)) }
 
-// Miss calls read for a block that the cache lacks. A read that may wait for the disk first waits
+// miss calls read for a block that the cache lacks. A read that may wait for the disk first waits
 // for its turn.
-func (c *Cache) Miss(mayWait bool, read func() error) error {
+func (c *Cache) miss(mayWait bool, read func() error) error {
 	delay := time.Duration(c.delay.Load())
 	if mayWait {
 		c.readers <- struct{}{}
 		defer func() { <-c.readers }()
 		time.Sleep(delay)
 	} else if delay > 0 {
-		return ErrCold
+		return errCold
 	}
 	err := read()
 	if err == nil {
 		c.misses.Add(1)
 	}
 	return err
-}
-
-// Lend sets how much of the limit the pages of older files take.
-func (c *Cache) Lend(bytes uint64) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.lent = bytes
-	c.trim()
 }
 
 func (c *Cache) add(to *slot, n *node) {
@@ -108,7 +99,7 @@ func (c *Cache) add(to *slot, n *node) {
 }
 
 func (c *Cache) trim() {
-	for chances := c.count; c.first != nil && c.bytes+c.lent > c.limit; chances-- {
+	for chances := c.count; c.first != nil && c.bytes > c.limit; chances-- {
 		n := c.pop()
 		if used := n.used.Swap(false); used && chances > 0 {
 			c.push(n)
@@ -116,7 +107,7 @@ func (c *Cache) trim() {
 			n.owner.Store(nil)
 		}
 	}
-	c.size.Set(float64(c.bytes + c.lent))
+	c.size.Set(float64(c.bytes))
 }
 
 func (c *Cache) push(n *node) {

@@ -14,9 +14,8 @@ import (
 
 // File is the manifest and the segments of one group.
 type File struct {
-	dir       *Directory
-	group     string
-	published func()
+	dir   *Directory
+	group string
 
 	newSearches  atomic.Uint64          // walks since the last plan
 	lastRoom     atomic.Pointer[uint64] // of the last call of Merge, or nil
@@ -42,9 +41,9 @@ var _ checkpoint.File = (*File)(nil)
 
 var errClosed = errors.New("the state file is closed")
 
-// Create begins a file without records. It calls published once it is durably the group's file.
-func (d *Directory) Create(group string, published func()) *File {
-	f := &File{dir: d, group: group, published: published}
+// Create begins a file without records.
+func (d *Directory) Create(group string) *File {
+	f := &File{dir: d, group: group}
 	f.tree = newTree(f, nil, nil)
 	return f
 }
@@ -65,9 +64,6 @@ func (d *Directory) Open(group string) (*File, error) {
 	}
 	return f, nil
 }
-
-// Format implements [checkpoint.File].
-func (*File) Format() checkpoint.Format { return checkpoint.Sorted }
 
 // Tree implements [checkpoint.File].
 func (f *File) Tree() stored.Tree { return f.tree }
@@ -159,18 +155,14 @@ func (f *File) Publish() error {
 		return err
 	}
 	f.durable = true
-	if err := f.commit(f.manifest); err != nil {
-		return err
-	}
-	f.published()
-	return nil
+	return f.commit(f.manifest)
 }
 
 // DropPrevious implements [checkpoint.File].
 func (f *File) DropPrevious() { f.previous.end() }
 
 // Pin implements [checkpoint.File]. It only has to keep the segments.
-func (f *File) Pin(func() (checkpoint.Temp, error)) (stored.Tree, func()) {
+func (f *File) Pin() (stored.Tree, func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	pinned := newTree(f, f.manifest.layers, nil)

@@ -55,7 +55,7 @@ func emptySubject(t testing.TB, seed uint64) *subject {
 
 func newSubject(t testing.TB, seed uint64) *subject {
 	s := emptySubject(t, seed)
-	s.File = s.directory().Create("g", func() {})
+	s.File = s.directory().Create("g")
 	check(t, s.Publish())
 	return s
 }
@@ -202,7 +202,7 @@ func TestFileEqualsASortedMap(t *testing.T) {
 	for seed := range await.ScaleLong[uint64](1, 30) {
 		s := newSubject(t, seed)
 		for range await.ScaleLong(2, 5) {
-			pinned, release := s.Pin(nil)
+			pinned, release := s.Pin()
 			pinnedModel := s.model
 			for range s.r.IntN(40) {
 				previous, previousModel := s.Tree(), s.model

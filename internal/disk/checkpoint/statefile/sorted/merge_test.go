@@ -55,7 +55,7 @@ func TestMergeOfEverythingNeedsLittleRoom(t *testing.T) {
 func TestMergesDoNotCountOnTheSameRoom(t *testing.T) {
 	s, c := newSubject(t, 1), checkpoint.Conditions{Room: 4 * tinySizes.segment}
 	other := *s
-	other.File = s.dir.Create("other", func() {})
+	other.File = s.dir.Create("other")
 	check(t, other.Publish())
 	for _, each := range []*subject{s, &other} {
 		check(t, errors.Join(each.write(stretch(0, 500, 100)), each.write(stretch(0, 500, 101))))

@@ -36,13 +36,13 @@ type access uint8
 
 const (
 	cached   access = iota // they are added to the cache
-	probing                // the same, but the read fails with ErrCold rather than wait for the disk
+	probing                // the same, but the read fails with errCold rather than wait for the disk
 	scanning               // leaves are read ahead, and aren't cached
 	copying                // like scanning, but an entry is valid only until its cursor moves
 )
 
-// ErrCold is the error of a read that was told not to wait for the disk.
-var ErrCold = errors.New("the block is not in memory")
+// errCold is the error of a read that was told not to wait for the disk.
+var errCold = errors.New("the block is not in memory")
 
 func (s *segment) damaged(ref blockRef, cause error) error {
 	return fmt.Errorf("%s: the block at byte %d: %w", s.file.name(), ref.offset, cause)
@@ -56,7 +56,7 @@ func (s *segment) read(buffer []byte, ref blockRef, end int64, mayWait bool) ([]
 	length := int(end - int64(ref.offset))
 	data := slices.Grow(buffer[:0], length)[:length]
 	err := s.file.readAt(data, int64(ref.offset), mayWait)
-	if err != nil && !errors.Is(err, ErrCold) {
+	if err != nil && !errors.Is(err, errCold) {
 		err = s.damaged(ref, err)
 	}
 	return data, err
@@ -83,7 +83,7 @@ func (s *segment) readBlock(ref blockRef, mayWait bool) (block, error) {
 // load reads a block into the cache.
 func (s *segment) load(to *slot, ref blockRef, hasChildren bool, how access) (*node, error) {
 	n, cache, mayWait := &node{}, s.file.dir.cache, how != probing
-	err := cache.Miss(mayWait, func() (err error) {
+	err := cache.miss(mayWait, func() (err error) {
 		n.block, err = s.readBlock(ref, mayWait)
 		return err
 	})

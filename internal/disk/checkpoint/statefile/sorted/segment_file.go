@@ -77,7 +77,7 @@ func (f *segmentFile) closeLocked() {
 func (f *segmentFile) readAt(p []byte, at int64, mayWait bool) error {
 	if !mayWait {
 		if file := f.opened.Load(); file == nil || !filesystem.ReadCached(file, p, at) {
-			return ErrCold
+			return errCold
 		}
 		return nil
 	}

@@ -50,7 +50,7 @@ func (t *tree) Get(key string) (value []byte, ok bool, err error) { return t.get
 
 func (t *tree) Warm(key string) bool {
 	_, _, err := t.get(key, probing)
-	return !errors.Is(err, ErrCold)
+	return !errors.Is(err, errCold)
 }
 
 func (t *tree) get(key string, how access) (value []byte, ok bool, err error) {
@@ -82,7 +82,7 @@ func (t *tree) WarmSpan(span stored.Span) bool {
 	for i := range l.layers {
 		c := cursor{layer: &l.layers[i], how: probing, by: 1}
 		if err := c.seek(span); err != nil || c.key != nil && string(c.key) < span.To {
-			return !errors.Is(err, ErrCold)
+			return !errors.Is(err, errCold)
 		}
 	}
 	return true

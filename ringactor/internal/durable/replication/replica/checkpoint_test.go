@@ -164,7 +164,6 @@ func openGoldenStates(t *testing.T, format string) {
 		if fixture.Must(t, err); !strings.HasPrefix(string(last.Head), head) || !strings.HasPrefix(string(d.State().Head()), head) {
 			t.Errorf("%s has the head %q, and its state %q", golden, last.Head, d.State().Head())
 		}
-		d.Store.Tend(time.Second) // it converts the older format
 		fixture.Must(t, d.Store.Close())
 		d.Start()
 		if paged, _ := filepath.Glob(filepath.Join(dir, "*.db")); len(paged) > 0 || !bytes.Equal(d.Exported(), snapshot) || derivedFrom(*d.State()) != derivedFrom(want) {
