@@ -100,7 +100,7 @@ func writePoint(t *testing.T, dir string) {
 		l.Put(piece.From, points.LogExtent{Extent: extent, End: piece.End(), Bytes: piece.Bytes(), Joins: i})
 	}
 	meta := &points.Chain{Group: actors.GroupMeta, Snapshot: points.Snapshot{Index: 1, Term: 1}, End: points.Position{Index: 1, Term: 1}}
-	check(t, w.Close(t.Context(), points.Name{Ticket: 1, Token: 0xabc, Time: time.UnixMilli(0)}, &points.Manifest{Chains: []*points.Chain{meta}, Logs: []*points.Log{l}, HasNewBatches: true, HasLargeBatches: true}))
+	check(t, w.Close(t.Context(), points.Name{Ticket: 1, Token: 0xabc, Time: time.UnixMilli(0)}, &points.Manifest{Chains: []*points.Chain{meta}, Logs: []*points.Log{l}}))
 }
 
 func openPoint(t *testing.T, dir string) *points.Reader {
@@ -174,6 +174,9 @@ func TestGoldenLogsAreRestored(t *testing.T) {
 	}
 	fresh := t.TempDir()
 	writePoint(t, fresh)
+	if point := openPoint(t, fresh); !point.HasNewBatches || !point.HasLargeBatches {
+		t.Error("a new point with logs doesn't have the fourth format")
+	}
 	for _, dir := range []string{"testdata/logs-format2", "testdata/logs-format3", "testdata/logs-format4", fresh} {
 		to := logTarget(t)
 		result, err := recovery.RestorePoint(t.Context(), openPoint(t, dir), to)

@@ -19,7 +19,7 @@ import (
 // Only a manifest with the logs of topics has the second version. An older release would take their objects for unused
 // ones, and delete them.
 // The third version differs only in that its logs may contain batches which release 0.10 would restore, but couldn't read.
-// The fourth does the same for release 0.11 and large batches.
+// The fourth does the same for release 0.11 and large batches. The second and the third are only read.
 const manifestMagic, manifestMagicWithLogs, manifestMagic3, manifestMagic4 = "RVPOIN01", "RVPOIN02", "RVPOIN03", "RVPOIN04"
 
 // The errors of points that can't be read.
@@ -46,9 +46,8 @@ type Manifest struct {
 	Chains []*Chain `json:"chains"`
 	// Logs has the partitions of the topics, sorted by topic and partition.
 	Logs []*Log `json:"logs,omitempty"`
-	// HasNewBatches gives a manifest with logs the third version.
-	HasNewBatches bool `json:"new_batches,omitempty"`
-	// HasLargeBatches gives it the fourth.
+	// HasNewBatches is stored from the third version on, and HasLargeBatches from the fourth. Writing sets both.
+	HasNewBatches   bool `json:"new_batches,omitempty"`
 	HasLargeBatches bool `json:"large_batches,omitempty"`
 }
 
@@ -182,11 +181,14 @@ func (m *Manifest) chainExtents(visit func(Extent)) {
 }
 
 func (m *Manifest) encode() ([]byte, error) {
-	text, err := json.Marshal(m)
+	newest := *m
+	newest.HasNewBatches = len(m.Logs) > 0
+	newest.HasLargeBatches = len(m.Logs) > 0
+	text, err := json.Marshal(&newest)
 	if err != nil {
 		return nil, err
 	}
-	return packing.Recipients(nil).Pack([]byte(m.magic()), text)
+	return packing.Recipients(nil).Pack([]byte(newest.magic()), text)
 }
 
 func (m *Manifest) magic() string {

@@ -55,11 +55,6 @@ type collector struct {
 	metadata     metadata.State
 	metadataRef  *logstore.SnapshotRef
 	metadataData []byte
-
-	// allowsNewBatches means that no node runs release 0.10 or an older one, so the logs may have batches that those can't read.
-	allowsNewBatches bool
-	// allowsLargeBatches means the same for release 0.11.
-	allowsLargeBatches bool
 }
 
 // group is what the collector knows of one Raft group.
