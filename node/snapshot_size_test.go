@@ -49,6 +49,7 @@ func TestGroupAloneTakesSnapshotsBySizeUnlessAThresholdIsSet(t *testing.T) {
 		"StartRaft": func(t *testing.T, f *fleet, threshold uint64, machine func() consensus.Machine) (*actor.ActorSystem, *actor.PID) {
 			cfg := f.config(0)
 			cfg.Raft.SnapshotThreshold, cfg.Raft.SnapshotLogMiB = threshold, 0
+			cfg.EnsureDefaults() // as loading a file does
 			n, err := node.StartRaft(t.Context(), node.RaftConfig{Node: cfg, Group: "sum", Machine: machine}, node.WithLogger(f.log))
 			stopAtEnd(t, n, err)
 			f.ready(n)
@@ -57,7 +58,7 @@ func TestGroupAloneTakesSnapshotsBySizeUnlessAThresholdIsSet(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			for threshold, want := range map[uint64]int64{0: 1, 10_000: 2} {
+			for threshold, want := range map[uint64]int64{0: 1, 9_999: 2} {
 				var snapshots atomic.Int64
 				system, group := start(t, newFleet(t, 1), threshold, func() consensus.Machine { return &largeCounter{snapshots: &snapshots} })
 				var callers sync.WaitGroup

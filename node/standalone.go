@@ -36,8 +36,8 @@ var ErrDiskFull = raftwiring.ErrDiskFull
 // [Node.WaitReady] returns once the group is formed or joined. [Node.Shutdown] refuses new proposals with
 // [consensus.ErrShuttingDown], and waits up to two seconds for the open ones.
 //
-// If Raft.SnapshotThreshold and Raft.SnapshotLogMiB are both zero, the group takes snapshots by the size of its state, as
-// raftnode does. Loading a configuration from a file sets them, so clear them afterwards if you want that.
+// While Raft.SnapshotThreshold and Raft.SnapshotLogMiB have their defaults, the group takes snapshots by the size of its
+// state, as raftnode does.
 func StartRaft(ctx context.Context, cfg RaftConfig, opts ...Option) (*Node, error) {
 	if cfg.Group == "" || cfg.Machine == nil {
 		return nil, errors.New("start a raft group: Group and Machine are required")
@@ -45,7 +45,7 @@ func StartRaft(ctx context.Context, cfg RaftConfig, opts ...Option) (*Node, erro
 	return start(ctx, live.NewSystem().ActorSystem, cfg.Node, append(opts, func(o *options) {
 		o.components, o.group, o.machine = components{raft: true}, cfg.Group, cfg.Machine
 		o.onFault = cfg.OnFault
-		o.snapshotBySize = cfg.Node.Raft.SnapshotThreshold == 0 && cfg.Node.Raft.SnapshotLogMiB == 0
+		o.snapshotBySize = cfg.Node.Raft.HasDefaultSnapshots()
 	}))
 }
 

@@ -161,3 +161,9 @@ func firstUsable(addrs []netip.Addr) (netip.Addr, bool) {
 	}
 	return v6, v6.IsValid()
 }
+
+// HasDefaultSnapshots reports whether SnapshotThreshold and SnapshotLogMiB are unset, or have their defaults.
+func (r *Raft) HasDefaultSnapshots() bool {
+	return cmp.Or(r.SnapshotThreshold, defaultSnapshotThreshold) == defaultSnapshotThreshold &&
+		cmp.Or(r.SnapshotLogMiB, defaultSnapshotLogMiB) == defaultSnapshotLogMiB
+}
