@@ -38,9 +38,6 @@ const (
 // KindAddressPrefix and the name of a kind form the address of the kind's keys. It is the same on every node, and is not host:port.
 const KindAddressPrefix = "ring/"
 
-// PartitionPrefix, a topic and a number form the id of a partition actor: partition/orders/3.
-const PartitionPrefix = "partition/"
-
 // GroupMeta is the name of the Raft group that replicates the cluster's metadata.
 const GroupMeta = "meta"
 

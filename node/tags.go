@@ -24,12 +24,7 @@ func memberTags(c Config, version string, kinds []ringactor.Kind) map[string]str
 		}
 	}
 	tags[ringactor.TagFeatureLevel] = strconv.Itoa(metadata.FeatureLevel)
-	maps.Copy(tags, ringactor.TopicTags(kinds, func(topics map[string]string) bool {
-		all := map[string]string{ringactor.TagManyKinds: "1"} // the least that the other kinds need
-		maps.Copy(all, tags)
-		maps.Copy(all, topics)
-		return swim.ValidateTags(all) == nil
-	}))
+	maps.Copy(tags, ringactor.TopicTags(kinds))
 	withKinds := maps.Clone(tags)
 	maps.Copy(withKinds, ringactor.KindTags(kinds))
 	if len(kinds) == 0 || swim.ValidateTags(withKinds) == nil {

@@ -27,11 +27,8 @@ func ExampleActors() {
 
 func TestWrongOrdinaryKindsAreRefused(t *testing.T) {
 	run := func(context.Context, ringactor.Node, uint64) error { return nil }
-	props := func(ringactor.Identity) *actor.Props { return idle }
 	for want, kind := range map[string]ringactor.Kind{
-		"":                        {Name: "a.b", Partitions: 64, Props: props},
-		"has 0 partitions":        {Name: "a", Props: props},
-		"unknown sort":            {Name: "a", Partitions: 1, Sort: 1, Props: props},
+		"":                        ringactor.Actors("a", idle),
 		"are nil":                 ringactor.Actors("a", nil),
 		"function are nil":        ringactor.SingletonFunc("a", nil),
 		"2 partitions, want 1":    ringactor.SingletonFunc("a", run, ringactor.Partitions(2)),

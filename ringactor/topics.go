@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/asynkron/protoactor-go/actor"
-	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/manager"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/topichost"
@@ -18,7 +17,7 @@ import (
 // one counts. Package [topic] describes what the app must do, and what it is promised.
 //
 // Such topics are tracked when they are created, and only nodes that declare them get their replicas. A pattern
-// doesn't apply to the topics of partition actors, or to an existing topic until an operator has it tracked.
+// doesn't apply to an existing topic until an operator has it tracked.
 //
 // props is called for each replica on the node, and again after the replica's actor has failed. It must not block.
 //
@@ -28,24 +27,12 @@ func Topics(pattern string, props func(topic.Replica) *actor.Props, stored func(
 	return Kind{Name: pattern, replicas: &topichost.Declaration{Pattern: pattern, Props: props, Stored: stored}}
 }
 
-// IsForTopics reports whether the kind comes from [Topics] or has partition actors. Such a kind has no keys,
+// IsForTopics reports whether the kind comes from [Topics]. Such a kind has no keys,
 // and the cluster doesn't list it among its kinds. Apps don't need it.
-func (k Kind) IsForTopics() bool { return k.Props != nil || k.replicas != nil }
+func (k Kind) IsForTopics() bool { return k.replicas != nil }
 
-// TopicTags returns the tags by which a node declares the topics among its kinds. Package node calls it.
-//
-// fits says whether the membership has room for some tags. A node that has no room to list its partition actors
-// counts as running all of them. Patterns can't be left out, so with any the result may not fit. Apps don't need it.
-func TopicTags(kinds []Kind, fits func(map[string]string) bool) map[string]string {
-	tags := manager.TopicTags(declarations(kinds), topicKindsForManager(kinds))
-	if len(tags) == 0 || tags[manager.TagTopics] != "" || fits(tags) {
-		return tags
-	}
-	if tags[manager.TagPartitionActors] = "*"; fits(tags) {
-		return tags
-	}
-	return nil
-}
+// TopicTags returns the tags by which a node declares the topics among its kinds. Apps don't need it.
+func TopicTags(kinds []Kind) map[string]string { return manager.TopicTags(declarations(kinds)) }
 
 func declarations(kinds []Kind) (all []topichost.Declaration) {
 	for _, k := range kinds {
@@ -62,16 +49,4 @@ func IsStoredByApp(kinds []Kind, topic string) bool {
 	declared := declarations(kinds)
 	i := slices.IndexFunc(declared, func(d topichost.Declaration) bool { return metadata.MatchTopic(d.Pattern, topic) })
 	return i >= 0 && declared[i].Files == nil
-}
-
-// warnOfUntracked names the topics that match a pattern of [Topics], but belong to partition actors.
-func warnOfUntracked(log *zap.Logger, kinds []Kind) {
-	declared := declarations(kinds)
-	for _, k := range kinds {
-		i := slices.IndexFunc(declared, func(d topichost.Declaration) bool { return metadata.MatchTopic(d.Pattern, k.Name) })
-		if k.Props != nil && i >= 0 {
-			log.Warn("a topic with partition actors is untracked and can't be a log: rename the actors, or use a consumer",
-				zap.String("topic", k.Name), zap.String("pattern", declared[i].Pattern))
-		}
-	}
 }

@@ -16,7 +16,6 @@ import (
 )
 
 func TestEveryFieldReachesTheManager(t *testing.T) {
-	props := func(Identity) *actor.Props { return nil }
 	cfg := Config{
 		NodeID:        1,
 		ClusterID:     "c",
@@ -24,7 +23,7 @@ func TestEveryFieldReachesTheManager(t *testing.T) {
 		Membership:    &actor.PID{},
 		Members:       &actors.Members{},
 		Draining:      &actors.Members{},
-		Kinds:         []Kind{Durable[*emptypb.Empty]("cart", nil, RequestIDRetention(time.Hour), MaxActors(1)), {Props: props}, Topics("*", nil, nil)},
+		Kinds:         []Kind{Durable[*emptypb.Empty]("cart", nil, RequestIDRetention(time.Hour), MaxActors(1)), Topics("*", nil, nil)},
 		DataDir:       "data",
 		CheckTags:     func(map[string]string) error { return nil },
 		InitialVoters: 3,
@@ -40,10 +39,10 @@ func TestEveryFieldReachesTheManager(t *testing.T) {
 		from, to := reflect.TypeOf(pair[0]), reflect.ValueOf(pair[1])
 		for field := range from.Fields() {
 			_, passed := to.Type().FieldByNameFunc(func(name string) bool { return strings.EqualFold(name, field.Name) })
-			// The manager doesn't need the first six, and has the others in TopicKinds and Topics.
+			// The manager doesn't need the first six, and has the last in Topics.
 			// It gets the options of servers through Open and Faults.
 			isOption := slices.Contains([]string{"ordinary", "idRetention", "settings", "agent"}, field.Name)
-			if !passed && !isOption && !slices.Contains([]string{"handler", "exposed", "decoder", "hasMethod", "describePlain", "isBareWorkflow", "Props", "Sort", "replicas"}, field.Name) {
+			if !passed && !isOption && !slices.Contains([]string{"handler", "exposed", "decoder", "hasMethod", "describePlain", "isBareWorkflow", "replicas"}, field.Name) {
 				t.Errorf("the manager lacks %v.%s", from, field.Name)
 			}
 		}

@@ -16,7 +16,7 @@ import (
 func (n *Node) withConfiguredLogs(cfg node.Config, kinds []ringactor.Kind) []ringactor.Kind {
 	pattern := cfg.Logs.Topics
 	covers := func(k ringactor.Kind) bool {
-		return k.IsForTopics() && k.Props == nil && metadata.MatchTopic(k.Name, pattern)
+		return k.IsForTopics() && metadata.MatchTopic(k.Name, pattern)
 	}
 	if pattern == "" || slices.ContainsFunc(kinds, covers) {
 		return kinds

@@ -3,7 +3,6 @@
 package cli_test
 
 import (
-	"encoding/json"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,8 +10,6 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/hupe1980/rivven-cluster/node/cli/internal/deploycheck"
-	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
@@ -28,22 +25,16 @@ func TestCommandsKnowTheLogsOfTheConfiguration(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	workers := ringactor.Kind{Name: "jobs", Partitions: 1, ReplicationFactor: 1, Props: func(ringactor.Identity) *actor.Props {
-		return actor.PropsFromFunc(func(actor.Context) {})
-	}}
+	workers := ringactor.Actors("jobs", actor.PropsFromFunc(func(actor.Context) {}), ringactor.Replicas(1))
 	o := &operator{t: t, kind: workers}
 	defer o.start("run", "--config", config)()
-	o.sees("topics describe jobs", 0, "")
+	o.sees("kinds describe jobs", 0, "")
 	o.sees("wait", 0, "")
 	for name, wantsWarning := range map[string]bool{"orders": false, "other": true} {
 		stdout, stderr, exit := run(t, "topics", "create", name, "--replication-factor", "1", "--server", o.server)
 		if exit != 0 || strings.Contains(stderr, "stores no events") != wantsWarning || strings.Contains(stdout, "log.records") != (name == "orders") {
 			t.Errorf("%s: exit code %d, with the output\n%s\nand the messages\n%s", name, exit, stdout, stderr)
 		}
-	}
-	var members client.Members // the node has created the topic of its partition actors, so only their tag can be checked
-	if err := json.Unmarshal([]byte(o.sees("members -o json", 0, "")), &members); err != nil || !deploycheck.AnyDeclares(members.Members, deploycheck.TagPartitionActors, "jobs") {
-		t.Errorf("the members are %+v; error %v", members, err)
 	}
 	o.sees("topics update orders --set log.records=false", 2, "fixed when a topic is created")
 	o.sees("backup save -o json "+filepath.Join(p.dir, "backup"), 0, `"topic": "orders"`)

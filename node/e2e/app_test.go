@@ -43,7 +43,7 @@ type appCluster struct {
 	flags    []string // of the app
 	ports    []int    // of the app's routes, by member
 	permits  string   // a directory, if the app is to run the workflow of internal/app/sagas.go
-	topic    string   // its name, if the app is to run the partition actors of internal/app/topics.go
+	topic    string   // its name, if the app is to run the partition actors of testdata/partitionactors
 	api      *client.Client
 	http     *http.Client
 	calls    atomic.Uint32

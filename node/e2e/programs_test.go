@@ -146,7 +146,7 @@ func (r release) checkOut(t *testing.T, kills ...killPoint) (tree string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		writeFile(t, filepath.Join(tree, "node", "e2e", "internal", "app", name), app)
+		writeFile(t, filepath.Join(tree, "node", "e2e", "internal", "app", filepath.Base(name)), app)
 	}
 	share("main.go")
 	extract(t, source, tree) // a release that has its own main.go replaces ours
@@ -154,7 +154,7 @@ func (r release) checkOut(t *testing.T, kills ...killPoint) (tree string) {
 		share("sagas.go")
 	}
 	if r.hasTopic() {
-		share("topics.go")
+		share("../../testdata/partitionactors/topics.go")
 	}
 	if r.hasTracking() {
 		share("tracked_numbers.go")

@@ -49,7 +49,7 @@ var releases = []release{
 
 func (r release) hasSagas() bool  { return r.level >= 4 }
 func (r release) hasPoints() bool { return r.level >= 4 }
-func (r release) hasTopic() bool  { return r.level >= 5 }
+func (r release) hasTopic() bool  { return r.level >= 5 && r.level <= 12 }
 func (r release) hasLayers() bool { return r.level >= 5 }
 
 func (r release) hasTracking() bool { return r.level >= 6 }
@@ -71,7 +71,7 @@ func (r release) hasCompaction() bool { return r.level >= 11 }
 // hasTransactions reports whether the release has the ledger, the newer group protocol, large batches and PerPartition.
 func (r release) hasTransactions() bool { return r.level >= 12 }
 
-// enableParts lets the app run internal/app/sagas.go and topics.go, if the release is tested with them.
+// enableParts lets the app run internal/app/sagas.go and testdata/partitionactors, if the release is tested with them.
 func (c *appCluster) enableParts(r release) {
 	if r.hasSagas() {
 		c.permits = c.t.TempDir()

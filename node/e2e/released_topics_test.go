@@ -11,14 +11,15 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 )
 
-// These steps check the partition actors of internal/app/topics.go, and do nothing if the app has none. The app would
-// simply create a lost topic again, so each step stores the topic under a key for the next one to compare.
+// These steps check the untracked topic of the partition actors in testdata/partitionactors, and do nothing if the
+// release has none. This version runs no such actors, but must start with their topic, and go on assigning it. Each
+// step stores the topic under a key for the next one to compare.
 
-// rememberTopic waits for the actors of a new cluster.
+// rememberTopic waits for the topic of a new cluster.
 func (c *appCluster) rememberTopic() {
 	c.t.Helper()
 	if c.topic != "" {
-		c.storeTopic(c.awaitPartitionActors(c.members))
+		c.storeTopic(c.awaitTopic(c.members))
 	}
 }
 
@@ -37,7 +38,7 @@ func (c *appCluster) topicGoesOn(ended *member, running []*member) {
 		}
 		return json.Unmarshal(entry.Value, &before)
 	})
-	now := c.awaitPartitionActors(running)
+	now := c.awaitTopic(running)
 	if now.ID != before.ID || now.ReplicationFactor != before.ReplicationFactor || len(now.Partitions) != len(before.Partitions) {
 		c.t.Fatalf("the topic is %+v, and was %+v", now, before)
 	}
@@ -53,13 +54,13 @@ func (c *appCluster) topicGoesOn(ended *member, running []*member) {
 	c.storeTopic(now)
 }
 
-// topicFailsOver kills the leader of a partition, and starts it again once the actors have moved.
+// topicFailsOver kills the leader of a partition, and starts it again once the partition has moved.
 func (c *appCluster) topicFailsOver() {
 	c.t.Helper()
 	if c.topic == "" {
 		return
 	}
-	leader := c.members[c.awaitPartitionActors(c.members).Partitions[0].Leader-1]
+	leader := c.members[c.awaitTopic(c.members).Partitions[0].Leader-1]
 	leader.kill()
 	c.topicGoesOn(leader, c.allBut(leader))
 	c.start(leader)
@@ -81,36 +82,23 @@ func (c *appCluster) storeTopic(topic *client.Topic) {
 	})
 }
 
-func (c *appCluster) awaitPartitionActors(running []*member) (topic *client.Topic) {
+func (c *appCluster) awaitTopic(running []*member) (topic *client.Topic) {
 	c.t.Helper()
-	c.until("the partition actors run on the leaders", patience, func(ctx context.Context) (err error) {
+	c.until("the running nodes lead the topic", patience, func(ctx context.Context) (err error) {
 		topic, err = c.api.Topic(ctx, c.topic)
 		for i := 0; err == nil && i < len(topic.Partitions); i++ {
-			err = c.checkPartitionActor(ctx, topic.Partitions[i], running)
+			err = checkAssigned(topic.Partitions[i], running)
 		}
 		return err
 	})
 	return topic
 }
 
-// checkPartitionActor returns an error unless exactly the running members are in sync, although the app reports
-// nothing, and only the leader has an actor, with the partition's epoch.
-func (c *appCluster) checkPartitionActor(ctx context.Context, p client.Partition, running []*member) error {
-	if len(p.ISR) != len(running) || !slices.Contains(p.ISR, p.Leader) || p.LeaderEpoch == 0 {
+// checkAssigned returns an error unless exactly the running members are in sync, and one of them leads.
+func checkAssigned(p client.Partition, running []*member) error {
+	isMissing := func(m *member) bool { return !slices.Contains(p.ISR, uint64(m.id)) }
+	if len(p.ISR) != len(running) || slices.ContainsFunc(running, isMissing) || !slices.Contains(p.ISR, p.Leader) || p.LeaderEpoch == 0 {
 		return fmt.Errorf("%d nodes run, and a partition is %+v", len(running), p)
-	}
-	for _, m := range running {
-		var want uint64
-		if p.Leader == uint64(m.id) {
-			want = p.LeaderEpoch
-		}
-		got, err := c.callFrom(ctx, m.id-1, "epoch", fmt.Sprintf("partition/%s/%d", c.topic, p.Partition), 0, 0)
-		if err != nil {
-			return err
-		}
-		if uint64(got) != want || !slices.Contains(p.ISR, uint64(m.id)) {
-			return fmt.Errorf("node %d has an actor of epoch %d (0: none) for %+v", m.id, got, p)
-		}
 	}
 	return nil
 }

@@ -23,7 +23,7 @@ import (
 // time: no request may fail, be lost or take effect twice. The new program also has more
 // kinds than early releases allow, which must wait for the last node. If the release has workflows,
 // both programs start runs and advance those of the other, and no run may be parked or change its path.
-// Partition actors must follow their leaders at each step, and after a crash at the new feature level.
+// The topic of a release's partition actors must have leaders at each step, and after a crash at the new feature level.
 // If the release tracks topics, each restarted node must lead one with all the events that were acknowledged.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()

@@ -26,7 +26,7 @@ func (s *transition) reportReplicas(c *ReportReplicas) (proto.Message, error) {
 	})
 }
 
-// report applies the reports that partition actors make too, and passes the others on.
+// report applies the reports that the partition actors of releases up to 0.12 made too, and passes the others on.
 func (e edit) report(from *Node, r *ReplicaReport) error {
 	p := e.p
 	switch r.Type {

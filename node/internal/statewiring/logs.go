@@ -17,7 +17,7 @@ const defaultLogsDir = "events"
 func WithConfiguredLogs(kinds []ringactor.Kind, cfg config.Config) []ringactor.Kind {
 	var own []string
 	for _, k := range kinds {
-		if k.IsForTopics() && k.Props == nil {
+		if k.IsForTopics() {
 			own = append(own, k.Name)
 		}
 	}

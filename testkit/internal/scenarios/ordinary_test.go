@@ -4,7 +4,6 @@ package scenarios_test
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -422,49 +421,5 @@ func TestScenarioOrdinaryKindOnOneNode(t *testing.T) {
 		leader.Restart()
 		addTo(w, w.Node(2), r.kind, "first", 2, 2)
 		r.requireRisingTokens(w, "first", 2)
-	})
-}
-
-// The actors of a topic's partitions follow its leaders, each with a higher epoch.
-func TestScenarioPartitionActors(t *testing.T) {
-	var epochs map[uint32]uint64
-	var world *testkit.World
-	kind := ringactor.Kind{Name: "orders.v1", Sort: ringactor.Partition, Partitions: 6, Props: func(id ringactor.Identity) *actor.Props {
-		world.Require("the epoch doesn't fall", id.Epoch >= max(epochs[id.Partition], 1), "%+v after %d", id, epochs[id.Partition])
-		epochs[id.Partition] = id.Epoch
-		return actor.PropsFromFunc(func(actor.Context) {})
-	}}
-	onLeaders := func(v testkit.View) error {
-		for index := range kind.Partitions {
-			p, id := v.Table().Partition(kind.Name, index), ringactor.Identity{Kind: kind.Name, Partition: index}.ActorID()
-			if p == nil || !world.Node(int(p.Leader)).Up() || epochs[index] != p.LeaderEpoch {
-				return fmt.Errorf("partition %d is %v, its last actor has epoch %d", index, p, epochs[index])
-			}
-			for _, n := range v.Nodes() {
-				if _, runs := n.System().ProcessRegistry.GetLocal(id); n.Up() && runs != (p.Leader == n.NodeID()) {
-					return fmt.Errorf("%s runs on node %d: %v; node %d leads", id, n.ID(), runs, p.Leader)
-				}
-			}
-		}
-		return nil
-	}
-	s := testkit.Scenario{Kinds: []ringactor.Kind{kind}, Configure: shortGrace}
-	play(t, s, func(w *testkit.World) {
-		world, epochs = w, map[uint32]uint64{}
-		w.Await("the actors run on the leaders", 30*time.Second, onLeaders)
-		w.Node(3).Crash(testkit.KeepPageCache)
-		w.Await("they move away from a dead node", time.Minute, onLeaders)
-		w.Node(3).Restart()
-		w.Await("it leads again", time.Minute, func(testkit.View) error {
-			if len(led(w, 3)) == 0 {
-				return errors.New("not yet")
-			}
-			return nil
-		})
-		w.Await("they move back", 10*time.Second, onLeaders)
-		leader := w.Node(int(w.View().Table().Partition(kind.Name, 0).Leader))
-		leader.System().Root.Stop(leader.PID("partition/orders.v1/0"))
-		w.RunFor(10 * time.Millisecond)
-		w.Await("one that has stopped starts again", 3*time.Second, onLeaders)
 	})
 }

@@ -15,26 +15,24 @@ import (
 	"github.com/hupe1980/rivven-cluster/testkit"
 )
 
-// writersOfPartitions is an app whose partition actors write to a store outside, which should refuse those of old epochs.
-// They move only after the failover grace.
+// writersOfPartitions is an app whose actors write to a store outside, which should refuse those with old tokens.
 func writersOfPartitions(plan testkit.Plan, isFenced bool) testkit.Scenario {
 	return testkit.Scenario{Chaos: plan, Vary: func(_ *rand.Rand, s *testkit.Scenario) {
 		type due struct{}
 		var w *testkit.World
-		epochs := map[uint32]uint64{}
+		tokens := map[uint32]uint64{}
 		s.Setup = func(world *testkit.World) { w = world }
-		s.Kinds = []ringactor.Kind{{Name: "feed", Partitions: 6, Props: func(id ringactor.Identity) *actor.Props {
-			return actor.PropsFromFunc(func(ctx actor.Context) {
-				switch ctx.Message().(type) {
-				case *actor.Started, *due:
-					actors.EnvOf(ctx).After(time.Second, ctx.Self(), &due{})
-					if !isFenced || id.Epoch >= epochs[id.Partition] {
-						w.Require("no old actor writes", id.Epoch >= epochs[id.Partition], "%+v after epoch %d", id, epochs[id.Partition])
-						epochs[id.Partition] = id.Epoch
-					}
+		s.Kinds = []ringactor.Kind{ringactor.PerPartition("feed", 6, actor.PropsFromFunc(func(ctx actor.Context) {
+			switch ctx.Message().(type) {
+			case *actor.Started, *due:
+				actors.EnvOf(ctx).After(time.Second, ctx.Self(), &due{})
+				id := ringactor.IdentityOf(ctx)
+				if isNewest := id.Token >= tokens[id.Partition]; !isFenced || isNewest {
+					w.Require("no old actor writes", isNewest, "%+v after token %d", id, tokens[id.Partition])
+					tokens[id.Partition] = id.Token
 				}
-			})
-		}}}
+			}
+		}))}
 	}}
 }
 

@@ -11,8 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/asynkron/protoactor-go/actor"
-
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
@@ -273,22 +271,4 @@ func (cw *consumerWorld) checkAll(ctx context.Context, c *testkit.Caller) error 
 	}
 	cw.w.Require(countIsExact, teas == 20, "20 orders have been counted as %d", teas)
 	return nil
-}
-
-func TestNodeWarnsOfPartitionActorsNamedLikeALog(t *testing.T) {
-	props := func(ringactor.Identity) *actor.Props { return actor.PropsFromFunc(func(actor.Context) {}) }
-	var world *testkit.World
-	files := topiclog.FilesOn(func(topic.Host) storage.Disk { return world.Node(1).AppDisk() })
-	testkit.Run(t, testkit.Scenario{
-		Nodes: 1, For: time.Millisecond,
-		Kinds: []ringactor.Kind{topiclog.Topics("o*", files), {Name: "orders", Partitions: 1, Props: props}, {Name: "jobs", Partitions: 1, Props: props}},
-		Setup: func(w *testkit.World) {
-			world = w
-			var named []any
-			inside.Of(w).OnWarning("a topic with partition actors is untracked and can't be a log: rename the actors, or use a consumer",
-				func(fields map[string]any) { named = append(named, fields["topic"]) })
-			w.RunFor(10 * time.Second)
-			w.Require("the node warns once", slices.Equal(named, []any{"orders"}), "it has named %v", named)
-		},
-	})
 }

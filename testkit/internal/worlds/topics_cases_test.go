@@ -10,8 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/asynkron/protoactor-go/actor"
-
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -216,56 +214,4 @@ func TestMovesAreLimitedForEachNode(t *testing.T) {
 		w.RunFor(20 * time.Second)
 		w.Require("the drain ends", replicasOn(1) == 0 && c.tidy(nil) == nil, "node 1 has %d replicas: %v", replicasOn(1), c.tidy(nil))
 	})
-}
-
-// TestPartitionActorsRunOnlyWhereTheyWork lets a node without the kind join, drains a node, stops one, and lets
-// the actors of one panic. No partition ever has two actors.
-func TestPartitionActorsRunOnlyWhereTheyWork(t *testing.T) {
-	await.Medium(t)
-	testkit.Run(t, testkit.Scenario{For: time.Millisecond, AllowPanics: true, Vary: func(_ *rand.Rand, s *testkit.Scenario) {
-		var w *testkit.World
-		var runsOn [6]int
-		panics := 0
-		s.KindsOf = func(id int) []ringactor.Kind {
-			if id == 4 {
-				return nil
-			}
-			return []ringactor.Kind{{Name: "orders", Partitions: 6, Props: func(of ringactor.Identity) *actor.Props {
-				return actor.PropsFromFunc(func(ctx actor.Context) {
-					if id == panics {
-						panic("a fault of the test")
-					}
-					switch ctx.Message().(type) {
-					case *actor.Started:
-						w.Require("partition actors: the old leader resigns first", runsOn[of.Partition] == 0, "%+v still runs on node %d", of, runsOn[of.Partition])
-						runsOn[of.Partition] = id
-					case *actor.Stopped:
-						runsOn[of.Partition] = 0
-					}
-				})
-			}}}
-		}
-		s.Setup = func(world *testkit.World) {
-			w = world
-			servedBy := func(nodes ...int) {
-				w.RunFor(15 * time.Second)
-				got := slices.Compact(slices.Sorted(slices.Values(runsOn[:])))
-				w.Require("partition actors: all partitions serve", slices.Equal(got, nodes), "they run on %v, want the nodes %v", runsOn, nodes)
-			}
-			servedBy(1, 2, 3)
-			w.AddNode().Restart()
-			servedBy(1, 2, 3)
-			w.AddNode().Restart()
-			inside.OfNode(w.Node(1)).Drain(true)
-			servedBy(2, 3, 5)
-			w.Node(2).Leave(20 * time.Second)
-			servedBy(3, 5)
-			panics = 2
-			w.Node(2).Restart()
-			servedBy(3, 5)
-			panics = 0
-			w.RunFor(time.Minute)
-			servedBy(2, 3, 5)
-		}
-	}})
 }

@@ -12,7 +12,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
-	"github.com/hupe1980/rivven-cluster/node/cli/internal/deploycheck"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
@@ -51,7 +50,7 @@ func (a topicCommands) create(o *command.Connection) *cobra.Command {
 			created.Warnings = awaitWarnings(ctx, c, created)
 			err = a.Print(created, func(b *bytes.Buffer) { a.table(b, *created) })
 			if create.Root().Name() == stockProgram {
-				a.warnIfItStoresNothing(ctx, c, created)
+				a.warnIfItStoresNothing(created)
 			}
 			return err
 		}),
@@ -65,13 +64,9 @@ func (a topicCommands) create(o *command.Connection) *cobra.Command {
 	return create
 }
 
-// warnIfItStoresNothing tells a newcomer why an untracked topic takes no events. It keeps quiet if an app has partition
-// actors for the topic, because those need it untracked.
-func (a topicCommands) warnIfItStoresNothing(ctx context.Context, c *client.Client, t *client.Topic) {
+// warnIfItStoresNothing tells a newcomer why an untracked topic takes no events.
+func (a topicCommands) warnIfItStoresNothing(t *client.Topic) {
 	if t.Tracked {
-		return
-	}
-	if members, err := c.Members(ctx); err == nil && deploycheck.AnyDeclares(members.Members, deploycheck.TagPartitionActors, t.Name) {
 		return
 	}
 	_, _ = fmt.Fprintf(a.Err, `warning: topic %s stores no events: the cluster only assigns its partitions to nodes.

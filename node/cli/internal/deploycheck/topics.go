@@ -5,20 +5,26 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
-// declares reports whether a program has replica actors for a topic. No pattern matches the topic of partition actors.
+// declares reports whether a program has replica actors for a topic.
 func declares(program []ringactor.Kind, topic string) bool {
-	hasActors := func(k ringactor.Kind) bool { return k.Props != nil && k.Name == topic }
-	matches := func(k ringactor.Kind) bool { return k.IsForTopics() && metadata.MatchTopic(k.Name, topic) }
-	return slices.ContainsFunc(program, matches) && !slices.ContainsFunc(program, hasActors)
+	return slices.ContainsFunc(program, func(k ringactor.Kind) bool { return k.IsForTopics() && metadata.MatchTopic(k.Name, topic) })
 }
 
-func hasReplicas(k ringactor.Kind) bool { return k.IsForTopics() && k.Props == nil }
+// isConfigured reports whether a topic matches the setting logs.topics of one of the members.
+func isConfigured(members []client.Member, topic string) bool {
+	const tag = "cluster$records" // a part of the wire format
+	return slices.ContainsFunc(members, func(m client.Member) bool {
+		patterns := strings.Split(m.Tags[tag], ",")
+		return slices.ContainsFunc(patterns, func(pattern string) bool { return metadata.MatchTopic(pattern, topic) })
+	})
+}
 
 // checkTopics compares the cluster's topics with those for which the program has replica actors.
 func (c *check) checkTopics(ctx context.Context, program []ringactor.Kind) {
@@ -38,8 +44,8 @@ func (c *check) checkTopics(ctx context.Context, program []ringactor.Kind) {
 	for _, t := range status.TopicHealth {
 		switch {
 		case declares(program, t.Name):
-		case AnyDeclares(members.Members, TagConfiguredLogs, t.Name):
-			if slices.ContainsFunc(program, hasReplicas) { // which ends the default that kafka.bind_address gives the setting
+		case isConfigured(members.Members, t.Name):
+			if slices.ContainsFunc(program, ringactor.Kind.IsForTopics) { // which ends the default that kafka.bind_address gives the setting
 				say(Warning, "this program declares topics, but not %s. That one stays online only if logs.topics is set in the nodes' configuration.", t.Name)
 			}
 		case t.Undeclared:

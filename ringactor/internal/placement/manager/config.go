@@ -39,7 +39,6 @@ type Config struct {
 	Program           func() []schema.Kind          // describes the app's kinds that have types; may be nil
 	OpenStandIn       func(partition.Group) Replica // for the durable kinds that are not among Kinds; may be nil
 	CheckTags         func(map[string]string) error
-	TopicKinds        []topichost.ActorKind
 	Topics            []topichost.Declaration
 	DataDir           string
 	InitialVoters     int
@@ -95,7 +94,6 @@ func (c *Config) Validate() error {
 	fault(c.MaxPending < 0, "ring: max pending %d: want more than 0", c.MaxPending)
 	faults = append(faults, validateKinds(c.Kinds)...)
 	faults = append(faults, c.LimitFaults...)
-	faults = append(faults, validateTopicKinds(c.TopicKinds)...)
 	faults = append(faults, validateDeclarations(c.Topics)...)
 	return errors.Join(faults...)
 }

@@ -42,7 +42,7 @@ type controller struct {
 
 	kinds   kindPlanner
 	tracked *topicelections.Planner
-	// resignations measures how long the leaders of untracked topics have had to stop their partition actors.
+	// resignations measures how long the leaders of untracked topics have been handing over, see reinstate.
 	resignations topicelections.Waits
 	// alarm starts a plan when a timeout in the fields tracked or resignations expires, and for advanceSoon.
 	alarm actors.Alarm

@@ -81,7 +81,7 @@ func newManager(cfg Config, opened *openedReplicas) *manager {
 	m.requests = topicRequests{m: m}
 	m.groups = kindGroups{m: m, opened: opened, servers: map[string]*server{}, comparedKinds: map[string]uint64{}}
 	m.types = typeCheck{m: m, verdicts: map[string]verdict{}}
-	m.actors = topicActors{m: m, creating: map[string]bool{}}
+	m.actors = topicActors{m: m}
 	m.exits = exitWatch{m: m}
 	m.links = newLinkWatch(m)
 	m.rooms = roomWatch{m: m, received: map[uint64]receivedRoom{}}

@@ -32,9 +32,6 @@ func (c *controller) moveTopicReplicas(t *commandBatch) {
 	}
 	for i := range moves[:min(len(moves), room)] {
 		move := &moves[i]
-		if p := t.state.Partition(move.Name, move.Index); slices.Contains(move.Removed, p.Leader) && c.awaitResignation(t, cluster, p) {
-			continue
-		}
 		if c.moveTopicReplica(t, move) {
 			c.m.metrics.countMove(move.Reason)
 			c.m.log.Info("moving replicas", zap.String("topic", move.Name), zap.Uint32("partition", move.Index), zap.Stringer("reason", move.Reason),

@@ -8,11 +8,8 @@ import (
 	"strings"
 
 	"github.com/asynkron/protoactor-go/actor"
-	"go.uber.org/zap"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/membership"
-	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/topichost"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -20,7 +17,7 @@ import (
 )
 
 // The tags by which a node declares topics. Their values are lists with commas, which become
-// metadata.Node.TopicPatterns and ActorTopics.
+// metadata.Node.TopicPatterns and ActorTopics. Only nodes up to 0.12 have partition actors.
 const (
 	TagTopics          = "cluster$topics"
 	TagPartitionActors = "cluster$partition-actors"
@@ -33,8 +30,8 @@ const (
 	tagOwnStorage = "cluster$own"
 )
 
-// TopicTags returns the tags by which a node declares its topics and partition actors.
-func TopicTags(declarations []topichost.Declaration, kinds []topichost.ActorKind) map[string]string {
+// TopicTags returns the tags by which a node declares its topics.
+func TopicTags(declarations []topichost.Declaration) map[string]string {
 	tags := map[string]string{}
 	add := func(tag, value string) { tags[tag] = strings.TrimPrefix(tags[tag]+","+value, ",") }
 	for i, d := range declarations {
@@ -45,9 +42,6 @@ func TopicTags(declarations []topichost.Declaration, kinds []topichost.ActorKind
 		if d.PrefersRecords {
 			tags[tagRecords] = d.Pattern
 		}
-	}
-	for _, k := range kinds {
-		add(TagPartitionActors, k.Name)
 	}
 	return tags
 }
@@ -92,25 +86,6 @@ func validateDeclarations(declarations []topichost.Declaration) (faults []error)
 	return faults
 }
 
-func validateTopicKinds(kinds []topichost.ActorKind) []error {
-	var faults []error
-	for i, k := range kinds {
-		switch err := metadata.ValidTopicName(k.Name); {
-		case err != nil:
-			faults = append(faults, fmt.Errorf("ring: kind %.64q: %w", k.Name, err))
-		case slices.ContainsFunc(kinds[:i], func(other topichost.ActorKind) bool { return other.Name == k.Name }):
-			faults = append(faults, fmt.Errorf("ring: kind %q is registered twice", k.Name))
-		case k.Sort != 0:
-			faults = append(faults, fmt.Errorf("ring: kind %q has unknown sort %d", k.Name, k.Sort))
-		case k.Partitions == 0 || k.Partitions > metadata.MaxPartitions:
-			faults = append(faults, fmt.Errorf("ring: kind %q has %d partitions: want 1 to %d", k.Name, k.Partitions, metadata.MaxPartitions))
-		case k.ReplicationFactor > metadata.MaxReplicationFactor:
-			faults = append(faults, fmt.Errorf("ring: kind %q has replication factor %d: want at most %d", k.Name, k.ReplicationFactor, metadata.MaxReplicationFactor))
-		}
-	}
-	return faults
-}
-
 // topicCluster returns the cluster id that tracked topics record, to tell them from topics restored from another cluster.
 func (c *Config) topicCluster() string { return cmp.Or(c.ClusterID, "unnamed") }
 
@@ -148,52 +123,29 @@ func (o *ownPartitions) count(m *manager) *nodeview.Led {
 	return new(o.led)
 }
 
-// topicActors runs the actor of package topichost and sends it the metadata. It also creates the topics that this
-// node's partition actors need.
+// topicActors runs the actor of package topichost and sends it the metadata.
 type topicActors struct {
-	m        *manager
-	host     *actor.PID      // nil while none runs
-	creating map[string]bool // topics whose creation has no answer yet
+	m    *manager
+	host *actor.PID // nil while none runs
 }
 
 func (a *topicActors) onTick(ctx actor.Context) {
 	if a.m.freshness.confirmed {
-		a.createTopics(ctx)
 		a.sync(ctx) // the host may have restarted
 	}
 }
-
-// createTopics requests the missing topics of this node's partition actors. Every node does so, and one request succeeds.
-func (a *topicActors) createTopics(ctx actor.Context) {
-	for _, k := range a.m.cfg.TopicKinds {
-		if a.m.leader == nil || a.m.cache.state.Topic(k.Name) != nil || a.creating[k.Name] {
-			continue
-		}
-		a.creating[k.Name] = true
-		request := &partition.CreateTopic{Name: k.Name, Partitions: k.Partitions, ReplicationFactor: k.ReplicationFactor}
-		a.m.requests.accept(ctx, request, func(_ actor.Context, answer proto.Message) {
-			delete(a.creating, k.Name)
-			if f, ok := answer.(*partition.Failed); ok && f.GetCode() != partition.CodeAlreadyExists && a.m.ticks%ticksPerLog == 1 {
-				a.m.log.Info("the topic of a kind can't be created yet", zap.String("kind", k.Name), zap.String("reason", f.GetMessage()))
-			}
-		})
-	}
-}
-
-// ticksPerLog is the number of ticks between two log messages about a missing topic.
-const ticksPerLog = 10
 
 // sync sends the metadata to the actor of package topichost, and first starts that actor if necessary.
 func (a *topicActors) sync(ctx actor.Context) {
 	m := a.m
 	self := m.monitor.view[m.cfg.NodeID]
-	if len(m.cfg.TopicKinds)+len(m.cfg.Topics) == 0 || m.groups.stopping || !m.freshness.confirmed || self == nil {
+	if len(m.cfg.Topics) == 0 || m.groups.stopping || !m.freshness.confirmed || self == nil {
 		return
 	}
 	if a.host == nil {
 		a.host = ctx.Spawn(topichost.Props(topichost.Config{
 			Host: topic.Host{Node: m.cfg.NodeID, DataDir: m.cfg.DataDir}, Cluster: m.cfg.topicCluster(), Meta: m.cfg.Meta,
-			Declarations: m.cfg.Topics, ActorKinds: m.cfg.TopicKinds, Paused: m.groups.opened.paused.Load(), Sequence: &m.groups.opened.reports,
+			Declarations: m.cfg.Topics, Paused: m.groups.opened.paused.Load(), Sequence: &m.groups.opened.reports,
 		}))
 	}
 	ctx.Send(a.host, &topichost.Table{State: m.cache.state, Index: m.cache.index, Generation: self.GetGeneration(), Contacts: m.links.own})

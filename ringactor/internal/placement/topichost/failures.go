@@ -86,11 +86,6 @@ type summary struct {
 	namesake *metadata.Topic
 }
 
-func (s summary) with(more failures) summary {
-	s.failing.add(more.count, more.what, more.why)
-	return s
-}
-
 // findings remembers the problems that the host has reported for the status.
 type findings struct{ failing, unknown, nextStep string }
 

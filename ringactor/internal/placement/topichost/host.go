@@ -1,5 +1,5 @@
 // Package topichost runs an app's actors for the topics of one node: an actor for each replica of a tracked
-// topic, and one for each partition that the node leads in a topic with partition actors.
+// topic.
 //
 // The host keeps no queue of reports. It compares the metadata with what is true on this node, and proposes the
 // differences as one command. Afterwards it compares those replicas again, so a report that was lost, refused or overtaken
@@ -42,7 +42,6 @@ type Config struct {
 	// Meta is the local actor of the metadata group, to which the host proposes its reports.
 	Meta         *actor.PID
 	Declarations []Declaration
-	ActorKinds   []ActorKind
 	// Paused means that the node runs no code of the app.
 	Paused bool
 	// Sequence is the counter that orders the reports about this node's replicas. It lasts as long as the node's process.
@@ -101,7 +100,6 @@ type host struct {
 	reporter reporter
 	findings findings
 	replicas *replicas
-	leaders  *partitionActors
 }
 
 // quiet marks the messages that may arrive after the host has stopped.
@@ -119,7 +117,7 @@ func (h *host) Receive(ctx actor.Context) {
 		sys := actors.Of(ctx)
 		h.env = sys.Env()
 		h.reporter = newReporter(h.cfg.Meta, sys)
-		h.replicas, h.leaders = newReplicas(&h.cfg, sys), newPartitionActors(&h.cfg, sys)
+		h.replicas = newReplicas(&h.cfg, sys)
 	case *actor.Stopping, *actor.Restarting:
 		h.stopping = true
 		h.alarm.Stop()
@@ -135,7 +133,6 @@ func (h *host) Receive(ctx actor.Context) {
 			return
 		}
 		h.replicas.onTerminated(m.Who)
-		h.leaders.onTerminated(m.Who)
 	case *listed:
 		h.replicas.onListed(m)
 	case *news:
@@ -152,12 +149,8 @@ func (h *host) Receive(ctx actor.Context) {
 
 // HandleFailure supervises the app's actors.
 func (h *host) HandleFailure(system *actor.ActorSystem, supervisor actor.Supervisor, child *actor.PID, stats *actor.RestartStatistics, reason, message any) {
-	strategy := h.replicas.supervision
-	if why := describe(reason); !h.replicas.onFailure(child, why) {
-		h.leaders.onFailure(child, why)
-		strategy = h.leaders.supervision
-	}
-	strategy.HandleFailure(system, supervisor, child, stats, reason, message)
+	h.replicas.onFailure(child, describe(reason))
+	h.replicas.supervision.HandleFailure(system, supervisor, child, stats, reason, message)
 	if ctx, ok := supervisor.(actor.Context); ok {
 		h.wake(ctx, 0)
 	}
@@ -175,9 +168,8 @@ func (h *host) pass(ctx actor.Context) {
 	}
 	p := &pass{Table: h.table, self: h.cfg.Host.Node, now: h.env.Boot()}
 	p.mayReport = h.reporter.isFree(p)
-	h.leaders.tend(ctx, p)
 	h.replicas.tend(ctx, p)
-	h.findings.publish(ctx, h.replicas.summary(p).with(h.leaders.failing))
+	h.findings.publish(ctx, h.replicas.summary(p))
 	h.reporter.send(ctx, p, func() { h.wake(ctx, 0) })
 	if test := boundary.TestOf(ctx.ActorSystem()); test != nil && test.Broken != nil && p.State.PartitionCount() <= MaxVerified {
 		if err := h.replicas.verify(ctx, p); err != nil {

@@ -405,15 +405,14 @@ func (r *replicas) onNews(ctx actor.Context, m *news) {
 	}
 }
 
-// onFailure notes the panic of an actor, which its supervision then stops. It returns false for other actors.
-func (r *replicas) onFailure(who *actor.PID, why string) bool {
+// onFailure notes the panic of an actor, which its supervision then stops.
+func (r *replicas) onFailure(who *actor.PID, why string) {
 	own := r.byActor[who.GetId()]
 	if own != nil && own.phase != stopping {
 		r.fail(own, why)
 		r.enter(own, stopping)
 		r.agenda.add(own, changed)
 	}
-	return own != nil
 }
 
 func (r *replicas) onTerminated(who *actor.PID) {

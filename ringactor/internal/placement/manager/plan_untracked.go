@@ -4,7 +4,6 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/leaderrank"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/topicelections"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -46,22 +45,8 @@ func favourites(c *topicelections.Cluster) func(topic string, index uint32) []ui
 	}
 }
 
-// awaitResignation reports whether a partition must keep its leader for now, because its partition actor may
-// still be running. It asks the leader to resign if no plan has done so yet.
-func (c *controller) awaitResignation(t *commandBatch, cluster *topicelections.Cluster, p *metadata.Partition) bool {
-	s := t.state
-	if !cluster.LeaderRuns(p) || !slices.Contains(s.Node(p.Leader).ActorTopics, p.Topic) || s.MinFeatureLevel() < featurelevel.Tracking {
-		return false
-	}
-	if p.Handover == nil {
-		c.try(t, &metadata.SteerPartitions{Steps: []*metadata.PartitionStep{{
-			Type: metadata.PartitionStep_HAND_OVER, Topic: p.Topic, TopicId: s.Topic(p.Topic).Id, Partition: p.Partition, PartitionEpoch: p.PartitionEpoch,
-		}}})
-	}
-	return !c.resignations.HandedOver(p)
-}
-
-// reinstate re-elects the leaders of untracked topics that resigned for a change which is no longer planned.
+// reinstate re-elects the leaders of untracked topics that are marked as handing over. Releases up to 0.12 have
+// stored that mark while they waited for a partition actor to stop.
 func (c *controller) reinstate(t *commandBatch) {
 	isIdle := len(t.commands) == 0 // otherwise a later plan may still make the change
 	for _, p := range untracked(t.state) {

@@ -15,7 +15,7 @@ import (
 
 // APP_TOPIC names a topic that has partition actors.
 //
-// This file is also built with release 11aabf7. It stands for the programs of that release, so never change it.
+// This file is added to internal/app of the releases 0.5 to 0.12. It stands for their programs, so never change it.
 func init() {
 	if topic := os.Getenv("APP_TOPIC"); topic != "" {
 		kinds = append(kinds, ringactor.Kind{Name: topic, Sort: ringactor.Partition, Partitions: 3, Props: tellEpoch})
