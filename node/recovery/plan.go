@@ -144,6 +144,11 @@ func openDataDirectory(dir string, nodeID uint64, now time.Time) (*dataDirectory
 	if _, err := os.Stat(filepath.Join(dir, logstore.DatabaseFile)); errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%w: %s contains no state of a node", ErrUnusable, dir)
 	}
+	// Reading such a file would convert it, and without room for that an intact replica would count as lost.
+	if statewiring.HasPagedFiles(filepath.Join(dir, SnapshotsDirectory)) {
+		return nil, fmt.Errorf("%w: %s has state files of version 0.3 or 0.4: start the node once, which converts them "+
+			"even without its peers, or recover with the old program", ErrUnusable, dir)
+	}
 	store, err := logstore.OpenBolt(dir, logstore.BoltOptions{NodeID: nodeID, NowMs: uint64(now.UnixMilli())})
 	if err != nil {
 		return nil, err

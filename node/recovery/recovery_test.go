@@ -364,6 +364,18 @@ func TestRecoveryRefuses(t *testing.T) {
 
 // TestInterruptedReplacementIsFinished stops between any two renames. A node must not start then, and the next call finishes the
 // recovery.
+func TestRecoveryLeavesPagedStateFilesAlone(t *testing.T) {
+	dir := dataDirectory(t)
+	paged := filepath.Join(dir, recovery.SnapshotsDirectory, "state.d", "g.1.db")
+	if err := errors.Join(os.MkdirAll(filepath.Dir(paged), 0o700), os.WriteFile(paged, nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	_, err := recovery.MakePlan(dir, 1, epoch)
+	if _, statErr := os.Stat(paged); !errors.Is(err, recovery.ErrUnusable) || statErr != nil {
+		t.Errorf("the plan gives %v, and the file %v", err, statErr)
+	}
+}
+
 func TestInterruptedReplacementIsFinished(t *testing.T) {
 	await.Medium(t)
 	for steps := range 4 {

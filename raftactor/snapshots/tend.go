@@ -8,7 +8,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 )
 
-// tend is the timer of the child that merges, converts and scrubs state files.
+// tend is the timer of the child that merges and scrubs state files.
 type tend struct{}
 
 // IgnoreDeadLetterLogging keeps protoactor quiet about the last timer of a node.

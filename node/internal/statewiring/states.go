@@ -46,3 +46,6 @@ func Open(dir string, groups []string, cacheBytes uint64, m actors.Metrics) (*Fi
 	}
 	return With(files, disk, m), nil
 }
+
+// HasPagedFiles reports whether using the result of Open would convert files.
+func HasPagedFiles(dir string) bool { return statefile.HasPaged(filepath.Join(dir, directory)) }

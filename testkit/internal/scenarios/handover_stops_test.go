@@ -120,3 +120,27 @@ func TestScenarioHandoverThatIsNotNoted(t *testing.T) {
 		})
 	}
 }
+
+// The kind's only replica goes on without the metadata's majority, so it gets no new token.
+func TestScenarioStopTimeoutWithoutTheMetadataHoldsUpOneKey(t *testing.T) {
+	kind := func(p *actor.Props) ringactor.Kind { return meterKinds[1].make(p).With(ringactor.Replicas(1)) }
+	playMeters(t, 3, kind, func(w *testkit.World, m *meters) {
+		owner := m.ownerOf("a")
+		first := m.owners["a"]
+		for _, n := range w.NodesWithout(owner) {
+			n.Crash(testkit.KeepPageCache)
+		}
+		m.toStop, m.mayOverlap = time.Hour, true
+		first.system.Root.Stop(first.self)
+		w.RunFor(5 * time.Second)
+		m.toStop = 0
+		m.tell(owner, "a", 1)
+		m.tell(owner, "b", 1)
+		w.RunFor(time.Second)
+		w.Require("other keys start", len(m.handled["b"]) == 1, "key b has got %v", m.handled["b"])
+		owner.Leave(20 * time.Second)
+		w.RunFor(30 * time.Second)
+		next := m.owners["a"]
+		w.Require("no actor shares a token with one that was left behind", next == first, "%+v after %+v", next.id, first.id)
+	})
+}

@@ -3,12 +3,24 @@ package statefile
 import (
 	"cmp"
 	"fmt"
+	"io/fs"
+	"slices"
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
+	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint/statefile/sorted"
 	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
 	"github.com/hupe1980/rivven-cluster/internal/disk/room"
 	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
 )
+
+// HasPaged reports whether a directory has a file that has yet to be converted.
+func HasPaged(dir string) bool {
+	entries, _ := filesystem.ReadDir(dir) // OpenDisk reports that error
+	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+		_, isPaged := sorted.ParseName(e.Name(), fileSuffix)
+		return isPaged
+	})
+}
 
 // convert replaces the paged file of a group, if it has one, with a sorted file.
 //

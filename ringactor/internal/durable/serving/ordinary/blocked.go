@@ -37,11 +37,16 @@ func (s *server) onStopOverdue(ctx actor.Context, a *activation) {
 	if k == nil || k.activation != a || a.leftBehind || s.departure != nil {
 		return
 	}
+	if s.inheritance != nil { // a new token would make the predecessors drop the page that is on its way
+		s.env.After(inheritPause, ctx.Self(), &stopOverdue{a})
+		return
+	}
 	if !a.stopping { // it has stopped itself, and leaveBehind must not make that look like the server's wish
 		a.failed = true
 	}
 	s.leaveBehind(ctx, a)
 	// The actor may still write, so the next one needs a higher token. Each run of a singleton gets one anyway.
+	k.fenced = a.identity.Token
 	if !s.host.singleton && s.serving && s.attempt == nil && a.identity.Token == s.token {
 		s.getToken(ctx, 0)
 	}

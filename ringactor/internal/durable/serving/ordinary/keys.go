@@ -45,6 +45,7 @@ type key struct {
 	cantStart  atomic.Bool   // the last start of its actor has failed
 	nextStart  time.Duration // when the next start is tried
 	waitsFor   *inheritance  // the one that lists the key as waiting
+	fenced     uint64        // the token of an actor that was left behind; the next one needs a higher one
 }
 
 // restartDue is the timer after which a failed actor is restarted.
@@ -159,13 +160,14 @@ func busy(format string, args ...any) *partition.Failed {
 func (s *server) settle(ctx actor.Context, k *key) {
 	if k.activation == nil {
 		waiting, _ := k.mailbox.size()
+		needsToken := s.token <= k.fenced || s.host.singleton && s.attempt != nil
 		switch {
-		case s.serving && s.attempt != nil:
-			return // a singleton waits for its next fencing token
+		case s.serving && needsToken:
+			return // onToken settles the key again
 		case waiting == 0 && (!s.serving || !s.host.singleton):
 			s.forget(k)
 			return
-		case !s.serving && (!s.mayStartLate() || k.cantStart.Load()):
+		case !s.serving && (needsToken || !s.mayStartLate() || k.cantStart.Load()):
 			return // the departure decides what becomes of the messages
 		case s.awaitPredecessors(k):
 			return

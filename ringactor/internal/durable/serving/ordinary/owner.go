@@ -78,7 +78,7 @@ func (s *server) mayAnnounce() bool {
 // command arrives at last, the leader after that one would ask for the older messages.
 func (s *server) announce(ctx actor.Context, d *departure, until time.Duration) {
 	d.announcement = announcing
-	command := s.ownerRecord(d.token)
+	command := s.ownerRecord(max(d.token, s.claimed)) // the metadata ignores a token below the one that it has
 	command.HandsOver = true
 	finish := func(err error) {
 		if err == nil && d == s.departure && d.term == s.term {

@@ -52,6 +52,7 @@ type server struct {
 	leader  *consensus.Peer
 	attempt *tokenAttempt // nil unless the server is getting a fencing token
 	token   uint64        // the fencing token for actors that start now
+	claimed uint64        // the last token that it has proposed as the owner's, which may be the next one
 	serving bool          // the server leads, has a token and takes requests
 	since   time.Duration // when it has begun to serve
 

@@ -102,7 +102,8 @@ func (s *server) claim(ctx actor.Context, a *tokenAttempt, issued *metadata.Toke
 		ctx.Send(ctx.Self(), &tokenConfirmed{attempt: a, issued: issued})
 		return
 	}
-	command := s.ownerRecord(issued.GetToken())
+	s.claimed = issued.GetToken()
+	command := s.ownerRecord(s.claimed)
 	command.HasInherited = len(issued.GetPredecessors()) == 0
 	actors.Ask(ctx, s.metadata(ctx), consensus.NewPropose(command), timeout, func(res any, err error) {
 		if _, err := consensus.Reply[*consensus.Proposed](res, err); err != nil {
