@@ -37,6 +37,7 @@ func TestInheritedMessageAboveTheLimitLeavesNoKey(t *testing.T) {
 		s.metrics = newInstruments(sys.Metrics(), "meter")
 		s.answers = newReturnAddress(ctx)
 		s.serving = true
+		s.token = 1
 		s.inheritance = &inheritance{routers: map[routerProcess]*session{}}
 		s.acceptInherited(ctx, page)
 		ctx.Respond(len(s.keys))
