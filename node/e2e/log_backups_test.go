@@ -237,7 +237,7 @@ func (o *savedOrders) undoDeletion() {
 		if status, _ := o.try(first, "status"); !strings.Contains(string(status), "1 Kafka group past the end") {
 			return fmt.Errorf("the status is\n%s", status)
 		}
-		if !isRefused.Load() || !strings.Contains(string(counter), "gone on differently") || !strings.Contains(string(group), "past the end of a restored log") {
+		if !isRefused.Load() || !strings.Contains(string(counter), "gone on differently") || !strings.Contains(string(group), "has lost events") {
 			return fmt.Errorf("the client is refused: %t\n%s\n%s", isRefused.Load(), counter, group)
 		}
 		return nil

@@ -164,7 +164,7 @@ func (o *ledgerOperator) restore(file string) {
 		m.kill()
 		m.wipeExceptEvents()
 	}
-	out, err := o.try(o.asked, "backup", "restore", file, "--config", o.asked.config)
+	out, err := o.try(o.asked, "backup", "restore", file, "--config", o.asked.config, "--without-logs", "*")
 	if err := errors.Join(err, contains(string(out), "transactions lost")); err != nil {
 		o.t.Fatal(err)
 	}

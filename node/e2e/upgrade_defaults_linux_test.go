@@ -56,7 +56,8 @@ func TestUpgradeByTheChangelog(t *testing.T) {
 	u.command(first, "topics", "update", "orders-clicks", "--set", "log.backup=false")
 	u.command(first, "backup", "save", "before-upgrade.backup")
 	u.programs = ours
-	if out, err := u.try(first, "backup", "save", "without-events.backup"); err == nil || !strings.Contains(string(out), "lacks the events") {
+	out, err := u.try(first, "backup", "save", "without-events.backup", "--unencrypted")
+	if err == nil || !strings.Contains(string(out), "lacks the events") {
 		t.Errorf("the new command has saved an old node's backup without events: %v\n%s", err, out)
 	}
 	u.widenTokens()
