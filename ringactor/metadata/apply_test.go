@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 )
 
 type anyMessage = anypb.Any
@@ -320,16 +321,20 @@ func TestMinFeatureLevel(t *testing.T) {
 	if w.state.MinFeatureLevel() != 0 {
 		t.Error("an empty registry announces a level")
 	}
-	for id, level := range []uint32{3, 2, 1} {
-		n := node(uint64(id + 1))
-		n.FeatureLevel = level
+	for i, step := range []struct{ registered, want uint32 }{
+		{featurelevel.Latest + 1, featurelevel.Latest + 1},
+		{featurelevel.Latest, featurelevel.Latest},
+		{featurelevel.Floor - 1, featurelevel.Floor},
+		{1, featurelevel.Floor},
+	} {
+		n := node(uint64(i + 1))
+		n.FeatureLevel = step.registered
 		w.must(&RegisterNode{Node: n})
-		if got := w.state.MinFeatureLevel(); got != level {
-			t.Errorf("level %d, want %d", got, level)
+		if got := w.state.MinFeatureLevel(); got != step.want {
+			t.Errorf("level %d with a node of level %d, want %d", got, step.registered, step.want)
 		}
-	}
-	w.must(&UpdateNode{NodeId: 3, Generation: 1, State: NodeLeft.Enum()})
-	if got := w.state.MinFeatureLevel(); got != 2 {
-		t.Errorf("level %d after the oldest left, want 2", got)
+		if got := w.state.Node(n.NodeId).FeatureLevel; got != step.registered {
+			t.Errorf("the node is registered with level %d, want %d", got, step.registered)
+		}
 	}
 }

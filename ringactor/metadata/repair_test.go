@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 )
 
 // sampleAfterARepair has a repaired partition, and one with more replicas than the factor.
@@ -37,9 +39,9 @@ func TestRepairReplacesAGroupOnce(t *testing.T) {
 
 func TestAStoppedNodeHoldsBackTheFeatureLevel(t *testing.T) {
 	w := newWorld(t, 2)
-	w.must(&UpdateNode{NodeId: 1, Generation: 1, FeatureLevel: proto.Uint32(LevelRepair)})
-	w.must(&UpdateNode{NodeId: 2, Generation: 1, FeatureLevel: proto.Uint32(LevelKinds), State: NodeLeft.Enum()})
-	if got := w.state.MinFeatureLevel(); got != LevelKinds {
-		t.Errorf("level %d, want %d", got, LevelKinds)
+	w.must(&UpdateNode{NodeId: 1, Generation: 1, FeatureLevel: proto.Uint32(featurelevel.Latest)})
+	w.must(&UpdateNode{NodeId: 2, Generation: 1, FeatureLevel: proto.Uint32(featurelevel.Floor), State: NodeLeft.Enum()})
+	if got := w.state.MinFeatureLevel(); got != featurelevel.Floor {
+		t.Errorf("level %d, want %d", got, featurelevel.Floor)
 	}
 }
