@@ -32,13 +32,16 @@ const metersEnvironment = "E2E_METERS"
 const (
 	meterKeys = 96
 	// meterWindow is how many messages a sender has under way to each key. All senders together keep a backlog of
-	// several seconds, which stays below the mailboxes' limit.
+	// several seconds.
 	meterWindow = 50
-	floodPerKey = 1250
+	// meterMailbox has room for the windows of all senders. One of six partitions has 23 keys, and a process that stops
+	// leaves its last windows in the mailboxes. So the 25 processes of the rolling restarts may have 28,750 messages there.
+	meterMailbox = 30_000
+	floodPerKey  = 1250
 )
 
 var meterKind = ringactor.PerPartition("meter", 12, actor.PropsFromProducer(func() actor.Actor { return &meterActor{} }),
-	ringactor.Resizable(), ringactor.StopTimeout(5*time.Second))
+	ringactor.Resizable(), ringactor.StopTimeout(5*time.Second), ringactor.MailboxLimit(meterMailbox))
 
 // numbers are consecutive messages of one sender to one key. A sender is a process.
 type numbers struct {
