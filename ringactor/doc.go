@@ -103,7 +103,7 @@
 // # What apps don't need
 //
 // These names only wire the node. Package node starts the partition manager with [Props], [Config],
-// [Reconfigure], [Replica], [DrainAttempts], [KindTags], [SetLedger], [TopicTags], [Kind.IsForTopics], [WireTypes]
+// [Reconfigure], [Replica], [DrainAttempts], [KindTags], [TopicTags], [Kind.IsForTopics], [WireTypes]
 // and the tags. The admin API and the
 // commands use [Inspect], [InspectedKind], [InspectLimits], [InspectSaved], [InspectProgram],
 // [HandlerForOperators], [HandlerForServices] and [DefaultHistory]. Package workflow uses [AsWorkflow].

@@ -29,3 +29,6 @@ func Add[In, Out any](s *Server, op operation.Of[In, Out], answer func(http.Resp
 	s.router = append(s.router, newRouter([]route{r})...)
 	s.api.Handler = s.guardedRoutes()
 }
+
+// LedgerOf lets a test replace the ledger of transactions.
+var LedgerOf = &ledgerOf

@@ -93,8 +93,9 @@ type stableEnds struct {
 	isSilent bool
 }
 
-// StableEnds implements [kafkabatch.Logs].
-func (k kafkaLogs) StableEnds() func(ctx context.Context, topic string, partition uint32) (Cursor, error) {
+// StableEnds returns a function for the partitions of one request, which is safe for concurrent use. That returns the cursor
+// before a log's first record of an open or a lost transaction, or else the end of the log.
+func (k Raw) StableEnds() func(ctx context.Context, topic string, partition uint32) (Cursor, error) {
 	return (&stableEnds{Client: k.client, open: map[uint64]bool{}}).find
 }
 
@@ -199,8 +200,8 @@ func (s *stableEnds) askPending(ctx context.Context, after time.Duration) *ledge
 	return pending
 }
 
-// FirstOffsets implements [kafkabatch.Logs].
-func (k kafkaLogs) FirstOffsets(ctx context.Context, topic string, partition uint32, numbers []uint64) (map[uint64]uint64, error) {
+// FirstOffsets returns where some open transactions begin in a log, by their numbers. It leaves out those without records there.
+func (k Raw) FirstOffsets(ctx context.Context, topic string, partition uint32, numbers []uint64) (map[uint64]uint64, error) {
 	b, err := k.client.describeUndecided(ctx, dispatch.Name{Topic: topic, Partition: partition})
 	if err != nil {
 		return nil, err

@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
-	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/internal/ledger"
 	"github.com/hupe1980/rivven-cluster/internal/workloads"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 	"github.com/hupe1980/rivven-cluster/testkit"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
@@ -112,7 +112,7 @@ func TestStableEndOfALogWithoutTransactionsNeedsNoLedger(t *testing.T) {
 			expect := func(when string, within time.Duration) {
 				c.sleep(time.Minute)
 				began := c.Now()
-				end, err := kafkabatch.LogsOf(c.logs(alive[0])).StableEnds()(c.ctx, "orders", 0)
+				end, err := topiclog.RawOf(c.logs(alive[0])).StableEnds()(c.ctx, "orders", 0)
 				took := c.Now() - began
 				c.check(err == nil && end.Offset == 10 && took < within, "%s, the stable end is %v after %v: %v", when, end, took, err)
 			}
@@ -132,9 +132,9 @@ func init() {
 		addWorkload(name, testkit.Scenario{}, func(c *cluster, sheet *workloads.Sheet) {
 			const partitions = 50
 			c.create("orders", topic.Config{Partitions: partitions})
-			logs, w := kafkabatch.LogsOf(c.logs(c.Node(1))), c.newWriter(c.Node(1), "w")
+			logs, w := topiclog.RawOf(c.logs(c.Node(1))), c.newWriter(c.Node(1), "w")
 			join := &ledger.Join{Id: w.id, Identity: w.identity, MayAdd: true, Topics: []string{"orders"}}
-			number, err := ledger.Of(c.Node(1).System()).Join(c.ctx, join)
+			number, err := topiclog.LedgerOf(c.Node(1).System()).Join(c.ctx, join)
 			for p := uint32(0); hasTransaction && p < partitions && err == nil; p++ {
 				_, err = logs.AppendIn(c.ctx, number, "orders", p, keyed("open=1"))
 			}

@@ -6,6 +6,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/internal/backups/logcopy"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
 
 // ownTopicsRefused is a source that refuses at once the topics whose data this node's app stores itself. Their replicas
@@ -23,5 +24,5 @@ func (s ownTopicsRefused) Describe(ctx context.Context, key logcopy.Key) (logcop
 }
 
 func (c *collector) newLogSource(system *actor.ActorSystem) logcopy.Source {
-	return ownTopicsRefused{logcopy.NewSource(system), c.cfg.IsOwnTopic}
+	return ownTopicsRefused{topiclog.BackupSource(system), c.cfg.IsOwnTopic}
 }

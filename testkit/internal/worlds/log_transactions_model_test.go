@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/internal/ledger"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
@@ -186,7 +185,7 @@ func (k *bookkeeping) firstLost(partition uint32) (offset uint64, isWaiting bool
 			}
 		}
 		offset = waits.at.Offset
-		stable, err := kafkabatch.LogsOf(logs).StableEnds()(ctx, entriesTopic, partition)
+		stable, err := topiclog.RawOf(logs).StableEnds()(ctx, entriesTopic, partition)
 		k.Require(endIsStable, err != nil || stable.Offset == offset, "readers stop at %d, but the stable end is %v", offset, stable)
 		return err
 	})
