@@ -77,7 +77,7 @@ var rules = []rule{
 			"~replication/entry ~replication/split raftactor/members raftactor/guard raftactor/elections raftactor/readindex node/internal/slowness internal/leaderrank ringactor/topiclog/internal/schedule",
 		"actors github.com/asynkron/protoactor-go/... go.uber.org/zap/...", "a pure core has no actor, no clock and no log",
 	},
-	{"ours !node/... !testkit/... !remote !internal/process/lifetime !ringactor/router !ringactor/topic !ringactor/topiclog !ringactor/topiclog/consumer !ringactor/topiclog/internal/replica !ringactor/topiclog/internal/cleaner !ringactor/topiclog/internal/ledgerclient !~fronts/kindclient !~serving/activityrunner", "actors/live", "simulated code takes its time from actors.Env, and only calls from outside of actors wait"},
+	{"ours !node/... !testkit/... !remote !internal/process/lifetime !ringactor/router !ringactor/internal/attempts !ringactor/topic !ringactor/topiclog !ringactor/topiclog/consumer !ringactor/topiclog/internal/replica !ringactor/topiclog/internal/cleaner !ringactor/topiclog/internal/ledgerclient !~fronts/kindclient !~serving/activityrunner", "actors/live", "simulated code takes its time from actors.Env, and only calls from outside of actors wait"},
 	{"ours !node/examples/feeds", "github.com/asynkron/protoactor-go/... " + protoactorCore, "the rest of protoactor-go has clocks and goroutines that the simulator can't replace"},
 	{"ours !raftactor/logstore !internal/disk/boltfile", "go.etcd.io/bbolt/...", "bbolt lies behind the seam of the log store"},
 	{"ours !remote/internal/quictransport", "github.com/quic-go/...", "the network lies behind the seam of transports"},

@@ -8,6 +8,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/realtime"
 )
 
 // Ask sends msg to pid from outside of an actor and waits for the first answer. Errors: [actors.ErrDeadLetter] where the target does not exist, [actors.ErrLost] for a
@@ -102,14 +103,10 @@ func Sleep(ctx context.Context, as *actor.ActorSystem, d time.Duration) error {
 	if sim := simulationOf(cmp.Or(systemOf(ctx), as)); sim != nil {
 		return sim.Sleep(ctx, d)
 	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
+	if !realtime.Sleep(ctx, d) {
 		return ctx.Err()
 	}
+	return nil
 }
 
 // simulation is an Env that decides when callers outside of actors go on. That of the test kit is.

@@ -32,10 +32,8 @@ var (
 // splitLines refuses lines that would become a token by accident. Its errors contain no token.
 func splitLines(text string) ([]tokenLine, error) {
 	if strings.Contains(text, "\x00") {
-		return nil, errors.New("it has zero bytes, as UTF-16 has: save it as UTF-8")
+		return nil, errors.New("it has zero bytes, so it is no text: save it as UTF-8")
 	}
-	// Files that were concatenated have a byte order mark in the middle.
-	text = strings.NewReplacer("\ufeff", "", "\r\n", "\n", "\r", "\n").Replace(text)
 	var lines []tokenLine
 	for i, line := range strings.Split(text, "\n") {
 		if words := wordsOf(line); len(words) > 0 {

@@ -18,6 +18,7 @@ func onlyTokensBecomeTokens(t *testing.T) {
 	for _, c := range []struct{ text, valid, invalid string }{
 		{"\ufeff# users\r\n" + line, token, "\ufeff"},
 		{"\ufeffs3cret\r\n", "s3cret", "\ufeffs3cret"},
+		{"\xff\xfes\x003\x00c\x00r\x00e\x00t\x00\r\x00\n\x00", "s3cret", "s3c"},
 		{"admin bob Xy#9fLq # until May", "Xy#9fLq", "Xy"},
 		{line + "#comment", token, "comment"},
 		{"secret", "secret", ""},

@@ -19,6 +19,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"github.com/hupe1980/rivven-cluster/internal/text/textfile"
 )
 
 // Principal is a user or program that was given a token.
@@ -244,7 +246,7 @@ func readableByAll(mode fs.FileMode) bool { return mode.Perm()&0o007 != 0 && run
 
 // parseTokens also reports whether a token is in plain text.
 func parseTokens(b []byte) (entries []entry, plain bool, err error) {
-	lines, err := splitLines(string(b))
+	lines, err := splitLines(textfile.Lines(b))
 	if err != nil {
 		return nil, false, err
 	}

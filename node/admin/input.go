@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hupe1980/rivven-cluster/internal/text/textfile"
 	"github.com/hupe1980/rivven-cluster/node/internal/operation"
-	"github.com/hupe1980/rivven-cluster/node/internal/strictjson"
 )
 
 // only refuses requests with input that next would ignore.
@@ -80,7 +80,7 @@ func (in route) checkBody(r *http.Request) error {
 	}
 	const most = 16
 	b, err := io.ReadAll(io.LimitReader(r.Body, most))
-	if err != nil || len(b) == most || !slices.Contains([]string{"", "{}", "null"}, strings.TrimSpace(string(strictjson.TrimBOM(b)))) {
+	if err != nil || len(b) == most || !slices.Contains([]string{"", "{}", "null"}, strings.TrimSpace(string(textfile.TrimMark(b)))) {
 		return invalid("this request takes no body; its parameters in the query: %s", in.parameters())
 	}
 	return nil

@@ -11,6 +11,11 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 )
 
+// inUTF16 returns a text in ASCII as Windows PowerShell saves it.
+func inUTF16(text string) string {
+	return "\xff\xfe" + strings.Join(strings.Split(text, ""), "\x00") + "\x00"
+}
+
 func TestFlagsAndFilesAreHonouredOrRefused(t *testing.T) {
 	t.Chdir(t.TempDir())
 	server := httptest.NewServer(newStandIn())
@@ -18,6 +23,7 @@ func TestFlagsAndFilesAreHonouredOrRefused(t *testing.T) {
 	t.Setenv("RIVVEN_SERVER", server.URL)
 	for name, text := range map[string]string{
 		"large": strings.Repeat("x", 1<<20+1), "tokens": "[monitoring]\n", "utf16": "x\x00y\x00",
+		"marked16": inUTF16("s3cret\r\n"), "node16.yaml": inUTF16("cluster:\r\n  node_id: 16\r\n  bind_address: 127.0.0.1:9093\r\n"),
 		"node.yaml": `cluster: {node_id: 1, bind_address: "127.0.0.1:9093", admin: {token_file: tokens}}`,
 		"tags.yaml": `cluster: {node_id: 1, bind_address: "127.0.0.1:9093", tags: {x: ` + strings.Repeat("x", 2047) + `}}`,
 	} {
@@ -36,6 +42,8 @@ func TestFlagsAndFilesAreHonouredOrRefused(t *testing.T) {
 		{"status --timeout=-1s", 2, "not negative"},
 		{"status --token-file large", 2, "larger than"},
 		{"status --token-file utf16", 2, "UTF-8"},
+		{"config print node16.yaml -o json", 0, `"node_id": 16`},
+		{"access create bob --file marked16", 1, "save it as UTF-8"},
 		{"status --ca large", 2, "larger than"},
 		{"config check node.yaml", 2, "token file tokens: line 1"},
 		{"config check tags.yaml", 2, "at most 2048"},

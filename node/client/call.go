@@ -11,6 +11,7 @@ import (
 	"unicode"
 
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/realtime"
 )
 
 const (
@@ -108,12 +109,10 @@ func (c *Client) post(ctx context.Context, target call, m Call) (json.RawMessage
 		if m.Wait == 0 || reported.Code == CodeNotFound || failure.isBlocked() || failure.throttle() > time.Until(end) {
 			return nil, reported
 		}
-		select {
-		case <-time.After(max(pause, failure.throttle())):
-			pause = callPauses.After(pause)
-		case <-ctx.Done():
+		if !realtime.Sleep(ctx, max(pause, failure.throttle())) {
 			return nil, reported
 		}
+		pause = callPauses.After(pause)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"strconv"
 
 	"github.com/hupe1980/rivven-cluster/internal/text/jsonsplit"
+	"github.com/hupe1980/rivven-cluster/internal/text/textfile"
 	"github.com/hupe1980/rivven-cluster/internal/web/adminwire"
 )
 
@@ -185,7 +186,7 @@ type lineHead struct {
 
 // headOf ignores errors: the node says what is wrong with a line.
 func headOf(line []byte) (head lineHead) {
-	for name, value := range jsonsplit.Members(bytes.TrimPrefix(line, []byte("\ufeff"))) {
+	for name, value := range jsonsplit.Members(textfile.TrimMark(line)) {
 		switch textOf(name) {
 		case "key":
 			head.key = textOf(value)

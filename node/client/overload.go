@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/pacing/loadshedding"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/realtime"
 )
 
 // isOverload reports whether a partition has refused the request. Every other node would pass it to the same leader.
@@ -46,10 +47,5 @@ func (n *nodes) outwait(ctx context.Context, overload *Error, left time.Duration
 	if pause >= left || !n.retries.Take() {
 		return false
 	}
-	select {
-	case <-time.After(pause):
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return realtime.Sleep(ctx, pause)
 }

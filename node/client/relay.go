@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/pacing/realtime"
 	"github.com/hupe1980/rivven-cluster/internal/web/relay"
 	"github.com/hupe1980/rivven-cluster/node/internal/operation"
 )
@@ -47,10 +48,7 @@ func (c *Client) Relay(ctx context.Context, request relay.Request) (*relay.Answe
 			pause = callPauses.Min
 			continue
 		}
-		select {
-		case <-time.After(max(pause, r.last.throttle())):
-		case <-ctx.Done():
-		}
+		realtime.Sleep(ctx, max(pause, r.last.throttle()))
 		if timeLeft(ctx) < margin { // another attempt would only make the outcome unknown
 			<-ctx.Done()
 		}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/realtime"
 	"github.com/hupe1980/rivven-cluster/node/internal/operation"
 )
 
@@ -85,9 +86,7 @@ func follow[T any](ctx context.Context, c *Client, op operation.Of[none, *T], s 
 			if s.interrupted != nil {
 				s.interrupted(err)
 			}
-			select {
-			case <-time.After(pause):
-			case <-ctx.Done():
+			if !realtime.Sleep(ctx, pause) {
 				return
 			}
 			pause = reconnects.After(pause)

@@ -2,7 +2,6 @@ package config
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/text/textfile"
 	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
 )
 
@@ -37,7 +37,7 @@ func LoadHosts(path string) (Hosts, error) {
 		return Hosts{}, fmt.Errorf("read hosts file: %w", err)
 	}
 	hosts := Hosts{addrs: map[string][]netip.Addr{}}
-	lines := bufio.NewScanner(bytes.NewReader(bytes.TrimPrefix(b, []byte("\ufeff"))))
+	lines := bufio.NewScanner(strings.NewReader(textfile.Lines(b)))
 	lines.Buffer(nil, maxFileBytes)
 	for n := 1; lines.Scan(); n++ {
 		text, _, _ := strings.Cut(lines.Text(), "#")

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -13,6 +12,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/hupe1980/rivven-cluster/internal/text/textfile"
 	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
 )
 
@@ -110,7 +110,7 @@ func (p *parser) file(b []byte) {
 		p.fault("", position{1, 1}, "the file has %d bytes, at most %d are allowed", len(b), maxFileBytes)
 		return
 	}
-	b = bytes.TrimPrefix(b, []byte("\ufeff"))
+	b = textfile.Decode(b)
 	p.lines, p.secrets = strings.Split(string(b), "\n"), map[int]bool{}
 	if !utf8.Valid(b) {
 		p.unreadable = true

@@ -15,8 +15,10 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 	"github.com/hupe1980/rivven-cluster/internal/process/lifetime"
 	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/attempts"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/topicview"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -27,6 +29,8 @@ const (
 	// answerMargin is how long before the caller's deadline the manager gives up, because its answer says more than a timeout.
 	answerMargin = 250 * time.Millisecond
 )
+
+var retryPauses = backoff.Policy{Min: retryPause, Max: retryPause}
 
 var (
 	errNoNode     = invalid("topics are managed through a node: outside the cluster, use package node/client")
@@ -46,15 +50,10 @@ func (c *Client) retry(ctx context.Context, attempt func(left time.Duration) err
 	env := system.Env()
 	timeout := live.Remaining(ctx, defaultTimeout)
 	deadline := env.Boot() + timeout
-	for {
-		err := attempt(deadline - env.Boot())
-		if !isTemporary(err) || env.Boot()+retryPause >= deadline-timeout/2 {
-			return err
-		}
-		if live.Sleep(ctx, c.system, retryPause) != nil {
-			return err
-		}
-	}
+	loop := attempts.Loop{System: c.system, Pauses: retryPauses, Deadline: deadline - timeout/2}
+	// An unknown outcome isn't temporary, so the last error speaks for all attempts.
+	_, err := loop.Run(ctx, func() error { return attempt(deadline - env.Boot()) }, isTemporary)
+	return err
 }
 
 func isTemporary(err error) bool {

@@ -33,6 +33,7 @@ const protoactor = "github.com/asynkron/protoactor-go"
 
 var rules = []rule{
 	{"time", []string{"Now", "Since", "Until", "After", "AfterFunc", "Tick", "NewTimer", "NewTicker", "Sleep"}, nil, useClock},
+	{module + "/internal/pacing/realtime", nil, nil, useClock},
 	{"context", []string{"WithTimeout", "WithTimeoutCause", "WithDeadline", "WithDeadlineCause"}, nil, useClock},
 	{"context", []string{"AfterFunc"}, nil, "it starts a goroutine; " + noWaiting},
 	{"math/rand", nil, []string{"New", "NewSource", "NewZipf"}, useRand},

@@ -22,7 +22,7 @@ var deterministic = []string{
 
 // exempt lists files that the simulator replaces, or that it does not run.
 var exempt = []string{
-	"actors/live/**", "actors/goroutine.go", // clocks, random sources and waiting of the real world
+	"actors/live/**", "actors/goroutine.go", "internal/pacing/realtime/**", // clocks, random sources and waiting of the real world
 	"remote/internal/quictransport/**", "remote/certs/**", "internal/text/keyfile/**", // behind the seam of transports
 	"raftactor/logstore/bolt*.go", "raftactor/snapshots/directory.go", // behind logstore.Store and the seam of snapshots
 	"raftactor/logstore/journal/**",                                                                     // behind logstore.Store too

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/realtime"
 )
 
 // Patience is how long anybody waits for a store that is silent or down.
@@ -58,10 +59,8 @@ func Patient(b Bucket, waiting func(err error, left time.Duration)) Bucket {
 		end := time.Now().Add(Patience)
 		for i := 0; IsOutage(err) && answered.Load() && ctx.Err() == nil && time.Now().Before(end); i++ {
 			waiting(err, time.Until(end))
-			select {
-			case <-ctx.Done():
+			if !realtime.Sleep(ctx, pauses.At(i)) {
 				return ctx.Err()
-			case <-time.After(pauses.At(i)):
 			}
 			err = call(ctx)
 		}

@@ -12,10 +12,10 @@ import (
 	"sync/atomic"
 
 	"github.com/asynkron/protoactor-go/actor"
-	"github.com/asynkron/protoactor-go/extensions"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/process/extension"
 )
 
 // Name is the id of the node's child that supervises the actors of [Node.Spawn].
@@ -45,27 +45,16 @@ type child struct {
 	process actor.Process
 }
 
-var (
-	extensionID = extensions.NextExtensionID()
-	// registering guards the first use in each actor system.
-	registering sync.Mutex
-)
-
-// ExtensionID implements protoactor's extensions.Extension.
-func (*Node) ExtensionID() extensions.ExtensionID { return extensionID }
+var nodeSlot = extension.NewSlot()
 
 // Of returns the one Node of an actor system.
 func Of(system *actor.ActorSystem) *Node {
-	registering.Lock()
-	defer registering.Unlock()
-	n, ok := system.Extensions.Get(extensionID).(*Node)
-	if !ok {
-		n = &Node{system: system, spawned: map[string]child{}}
+	return extension.Get(system, nodeSlot, func() *Node {
+		n := &Node{system: system, spawned: map[string]child{}}
 		n.calls = calls{open: map[uint32]*call{}}
 		system.ProcessRegistry.Add(switchboard{n}, switchboardID)
-		system.Extensions.Register(n)
-	}
-	return n
+		return n
+	})
 }
 
 // Begin is called by the root actor of a node that starts. The lifetime ends when that actor stops its children.

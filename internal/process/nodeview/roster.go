@@ -6,9 +6,9 @@ import (
 	"sync/atomic"
 
 	"github.com/asynkron/protoactor-go/actor"
-	"github.com/asynkron/protoactor-go/extensions"
 
 	"github.com/hupe1980/rivven-cluster/actors/membership"
+	"github.com/hupe1980/rivven-cluster/internal/process/extension"
 )
 
 // Roster is the table of members from which a node answers queries such as KeyOwner. It is safe for concurrent use.
@@ -22,24 +22,11 @@ type Roster struct {
 	members membership.View
 }
 
-var (
-	rosterID    = extensions.NextExtensionID()
-	registering sync.Mutex
-)
-
-// ExtensionID implements protoactor's extensions.Extension.
-func (*Roster) ExtensionID() extensions.ExtensionID { return rosterID }
+var rosterSlot = extension.NewSlot()
 
 // RosterOf returns the roster of an actor system.
 func RosterOf(system *actor.ActorSystem) *Roster {
-	registering.Lock()
-	defer registering.Unlock()
-	r, ok := system.Extensions.Get(rosterID).(*Roster)
-	if !ok {
-		r = &Roster{members: membership.View{}}
-		system.Extensions.Register(r)
-	}
-	return r
+	return extension.Get(system, rosterSlot, func() *Roster { return &Roster{members: membership.View{}} })
 }
 
 // Apply takes a snapshot or an event of the membership.

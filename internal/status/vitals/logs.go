@@ -7,7 +7,8 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
-	"github.com/asynkron/protoactor-go/extensions"
+
+	"github.com/hupe1980/rivven-cluster/internal/process/extension"
 )
 
 // LogDisks connects the replicas of a node's logs with its checkup. The replicas report their syncs, and the checkup
@@ -23,24 +24,11 @@ type LogDisks struct {
 	waitingSince time.Duration
 }
 
-var (
-	logDisksID  = extensions.NextExtensionID()
-	registering sync.Mutex
-)
-
-// ExtensionID implements protoactor's extensions.Extension.
-func (*LogDisks) ExtensionID() extensions.ExtensionID { return logDisksID }
+var logDisksSlot = extension.NewSlot()
 
 // LogDisksOf returns the LogDisks of an actor system.
 func LogDisksOf(system *actor.ActorSystem) *LogDisks {
-	registering.Lock()
-	defer registering.Unlock()
-	d, ok := system.Extensions.Get(logDisksID).(*LogDisks)
-	if !ok {
-		d = &LogDisks{}
-		system.Extensions.Register(d)
-	}
-	return d
+	return extension.Get(system, logDisksSlot, func() *LogDisks { return &LogDisks{} })
 }
 
 // BeginSync is called before a log writes and syncs so many bytes. EndSync must follow.

@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/hupe1980/rivven-cluster/internal/text/jsonsplit"
+	"github.com/hupe1980/rivven-cluster/internal/text/textfile"
 )
 
 // maxValues is several times what the largest valid text has: a transaction, or a keep-alive of
@@ -29,7 +30,7 @@ type NumberList interface{ ListsOnlyNumbers() }
 // Decode refuses too many values, invalid UTF-8, unknown and repeated fields, and halves of
 // surrogate pairs. Its errors begin with what, such as "body". out must have no maps.
 func Decode(what string, b []byte, out any) error {
-	b = TrimBOM(b)
+	b = textfile.TrimMark(b)
 	if bytes.HasPrefix(b, []byte("\xff\xfe")) || bytes.HasPrefix(b, []byte("\xfe\xff")) || bytes.IndexByte(b[:min(len(b), 2)], 0) >= 0 {
 		return fmt.Errorf("%s is UTF-16 or UTF-32: convert it to UTF-8", what)
 	}
@@ -69,9 +70,6 @@ func hasTooManyValues(b []byte) bool {
 	}
 	return commas == maxValues
 }
-
-// TrimBOM removes the byte order mark that editors on Windows put before UTF-8.
-func TrimBOM(b []byte) []byte { return bytes.TrimPrefix(b, []byte("\ufeff")) }
 
 // withArticle completes the JSON package's description of a value, such as "number -1".
 func withArticle(value string) string {

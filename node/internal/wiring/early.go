@@ -5,9 +5,9 @@ import (
 	"sync/atomic"
 
 	"github.com/asynkron/protoactor-go/actor"
-	"github.com/asynkron/protoactor-go/extensions"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/process/extension"
 )
 
 // earlyMax is how many messages a node keeps until it is ready. Further ones become dead letters.
@@ -30,24 +30,11 @@ type Early struct {
 	gauge actors.Gauge
 }
 
-var (
-	earlyID     = extensions.NextExtensionID()
-	registering sync.Mutex
-)
-
-// ExtensionID implements protoactor's extensions.Extension.
-func (*Early) ExtensionID() extensions.ExtensionID { return earlyID }
+var earlySlot = extension.NewSlot()
 
 // EarlyOf returns the Early of an actor system.
 func EarlyOf(system *actor.ActorSystem) *Early {
-	registering.Lock()
-	defer registering.Unlock()
-	e, ok := system.Extensions.Get(earlyID).(*Early)
-	if !ok {
-		e = &Early{system: system, kept: map[string][]func(){}}
-		system.Extensions.Register(e)
-	}
-	return e
+	return extension.Get(system, earlySlot, func() *Early { return &Early{system: system, kept: map[string][]func(){}} })
 }
 
 // Hold begins to keep the messages to the actors with these ids.

@@ -13,6 +13,7 @@ import (
 	"github.com/quic-go/quic-go"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/realtime"
 	"github.com/hupe1980/rivven-cluster/remote/transport"
 )
 
@@ -418,7 +419,7 @@ func (p *pacer) wait(ctx context.Context, n int) bool {
 	}
 	delay := p.next.Sub(now)
 	p.next = p.next.Add(time.Duration(float64(n) / float64(p.rate) * float64(time.Second)))
-	return delay <= 0 || sleep(ctx, delay)
+	return delay <= 0 || realtime.Sleep(ctx, delay)
 }
 
 // Datagrams of a peer beyond this rate are dropped, so that a flood doesn't fill the mailboxes of their targets.

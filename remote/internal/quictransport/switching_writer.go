@@ -8,6 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/realtime"
 	"github.com/hupe1980/rivven-cluster/remote/transport"
 )
 
@@ -159,7 +160,7 @@ func (w *switchingWriter) keepDialing(ctx context.Context) {
 		}
 		pause = TCPRetries.After(pause)
 		heard := w.c.Conn.ConnectionStats().BytesReceived
-		if !sleep(ctx, pause) {
+		if !realtime.Sleep(ctx, pause) {
 			return
 		}
 		// TCP also fails when the peer stops or the whole link is cut, so it gets the blame only if QUIC still works.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/realtime"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
 )
 
@@ -130,7 +131,7 @@ func (t *Transport) serveTCP() {
 		if err != nil {
 			t.config.OnReadError(err)
 			pause = acceptPauses.After(pause)
-			if !sleep(t.ctx, pause) {
+			if !realtime.Sleep(t.ctx, pause) {
 				return
 			}
 			continue
@@ -224,16 +225,4 @@ func (c *tcpConn) ask(request tcpRequest) error {
 		return fmt.Errorf("the answer is %d", answer[0])
 	}
 	return nil
-}
-
-// sleep waits for a time, and returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 
 	"github.com/asynkron/protoactor-go/actor"
-	"github.com/asynkron/protoactor-go/extensions"
 
+	"github.com/hupe1980/rivven-cluster/internal/process/extension"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -69,26 +69,16 @@ func (*Refresh) IgnoreDeadLetterLogging() {}
 // IgnoreDeadLetterLogging keeps a late answer out of protoactor's log.
 func (*Refreshed) IgnoreDeadLetterLogging() {}
 
-var (
-	extensionID = extensions.NextExtensionID()
-	registering sync.Mutex
-)
-
-// ExtensionID implements protoactor's extensions.Extension.
-func (*View) ExtensionID() extensions.ExtensionID { return extensionID }
+var viewSlot = extension.NewSlot()
 
 // Of returns the view of an actor system.
 func Of(system *actor.ActorSystem) *View {
-	registering.Lock()
-	defer registering.Unlock()
-	v, ok := system.Extensions.Get(extensionID).(*View)
-	if !ok {
-		v = &View{newer: map[string]news{}}
+	return extension.Get(system, viewSlot, func() *View {
+		v := &View{newer: map[string]news{}}
 		v.table.Store(&Table{})
 		v.time.Store(&Time{})
-		system.Extensions.Register(v)
-	}
-	return v
+		return v
+	})
 }
 
 // Table returns the node's copy of the metadata, which is empty while the node doesn't run.

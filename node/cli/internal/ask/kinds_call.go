@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hupe1980/rivven-cluster/internal/text/textfile"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
-	"github.com/hupe1980/rivven-cluster/node/internal/strictjson"
 )
 
 func (a kindCommands) call(o *command.Connection) *cobra.Command {
@@ -35,7 +35,7 @@ func (a kindCommands) call(o *command.Connection) *cobra.Command {
 
 // jsonArgument returns the last argument of a command, and an empty object if that is left out.
 func jsonArgument(rest []string) (json.RawMessage, error) {
-	value := strictjson.TrimBOM([]byte(cmp.Or(command.First(rest), "{}"))) // it may come from a file
+	value := textfile.TrimMark([]byte(cmp.Or(command.First(rest), "{}"))) // it may come from a file
 	if fault, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(value, new(json.RawMessage))); ok {
 		return nil, command.Usage("the value %.100q is no JSON: %v, at byte %d; a string needs double quotes", value, fault, fault.Offset)
 	}

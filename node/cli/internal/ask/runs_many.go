@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/realtime"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
 )
@@ -107,9 +108,7 @@ func (r *runRequests) repeat(ctx context.Context, send func() error) error {
 			return cmp.Or(unknown, err)
 		}
 		r.progress("waiting for the cluster: %s", command.Escape(err.Error()))
-		select {
-		case <-time.After(pause + rand.N(pause/4)):
-		case <-ctx.Done():
+		if !realtime.Sleep(ctx, pause+rand.N(pause/4)) {
 			return context.Cause(ctx)
 		}
 	}

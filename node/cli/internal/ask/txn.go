@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hupe1980/rivven-cluster/internal/text/textfile"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/coord"
@@ -58,11 +59,9 @@ func readTxn(in io.Reader, file string) (coord.Txn, error) {
 		return coord.Txn{}, err
 	case len(b) > coordwire.MaxTxnBytes:
 		return coord.Txn{}, fmt.Errorf("%s has more than %d bytes", what, coordwire.MaxTxnBytes)
-	case bytes.IndexByte(b, 0) >= 0:
-		return coord.Txn{}, fmt.Errorf("%s has zero bytes, as UTF-16 has: save it as UTF-8", what)
 	}
 	var t coordwire.Txn
-	if err := strictjson.Decode(what, b, &t); err != nil {
+	if err := strictjson.Decode(what, textfile.Decode(b), &t); err != nil {
 		return coord.Txn{}, err
 	}
 	return t.Decode()

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hupe1980/rivven-cluster/internal/text/keyfile"
+	"github.com/hupe1980/rivven-cluster/internal/text/textfile"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
@@ -100,7 +101,7 @@ func (o *Connection) Open() (*client.Client, error) {
 		if err != nil {
 			return nil, Usage("read the token: %w", err)
 		}
-		cfg.Token = strings.TrimSpace(strings.TrimPrefix(string(b), "\ufeff"))
+		cfg.Token = strings.TrimSpace(textfile.Lines(b))
 		if len(strings.Fields(cfg.Token)) != 1 {
 			return nil, Usage("%s does not contain one token and nothing else; the token file of the nodes does not work here", o.tokenFile)
 		}

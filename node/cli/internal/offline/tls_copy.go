@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hupe1980/rivven-cluster/internal/pacing/realtime"
 	"github.com/hupe1980/rivven-cluster/internal/text/keyfile"
 	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
 )
@@ -32,9 +33,7 @@ Kubernetes this keeps the keys of other nodes out of a node's container.`,
 				if err != nil {
 					_, _ = fmt.Fprintf(a.Err, "warning: %v\n", err) // the node keeps its files
 				}
-				select {
-				case <-time.After(every):
-				case <-cmd.Context().Done():
+				if !realtime.Sleep(cmd.Context(), every) {
 					return nil
 				}
 			}

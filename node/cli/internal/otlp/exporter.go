@@ -19,6 +19,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/realtime"
 )
 
 // exporter sends spans with OTLP 1: https://opentelemetry.io/docs/specs/otlp/#otlphttp.
@@ -63,9 +64,7 @@ func (e *exporter) send(ctx context.Context, spans []trace.ReadOnlySpan) error {
 		return fmt.Errorf("encode %d spans: %w", len(spans), err)
 	}
 	for attempt := range maxAttempts {
-		select {
-		case <-time.After(time.Until(e.notBefore)):
-		case <-ctx.Done():
+		if !realtime.Sleep(ctx, time.Until(e.notBefore)) {
 			return fmt.Errorf("send %d spans: %w", len(spans), cmp.Or(err, errors.New("the collector has asked for a pause")))
 		}
 		var again bool

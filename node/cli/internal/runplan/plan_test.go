@@ -15,6 +15,8 @@ import (
 	"testing/iotest"
 	"time"
 
+	"golang.org/x/text/encoding/unicode"
+
 	"github.com/hupe1980/rivven-cluster/node/client"
 )
 
@@ -74,7 +76,12 @@ func TestWriterProducesTheGoldenPlan(t *testing.T) {
 
 func TestGoldenPlanSurvivesEditors(t *testing.T) {
 	plan := golden(t)
+	wide, err := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(plan)
+	if err != nil {
+		t.Fatal(err)
+	}
 	for name, text := range map[string]string{
+		"UTF-16":             wide,
 		"unchanged":          plan,
 		"BOM and CRLF":       "\ufeff" + strings.ReplaceAll(plan, "\n", "\r\n"),
 		"no last line break": strings.TrimSpace(plan),
@@ -107,7 +114,7 @@ func TestRefusalsSayWhatIsWrong(t *testing.T) {
 	lines := strings.SplitAfter(plan, "\n")
 	for _, c := range []struct{ text, want string }{
 		{"", "empty"},
-		{"\xff\xfe{\x00", "UTF-16"},
+		{"\xff\xfe{\x00", "not the header"},
 		{`{"key":"a"}`, "not the header"},
 		{strings.Replace(plan, `"version":1`, `"version":2,"more":1`, 1), "version 2"},
 		{lines[0] + lines[1], "cut off after line 2"},

@@ -10,12 +10,12 @@ import (
 	"hash"
 	"io"
 
-	"github.com/hupe1980/rivven-cluster/node/internal/strictjson"
+	"github.com/hupe1980/rivven-cluster/internal/text/textfile"
 )
 
 // read passes each line to visit. Only a result without an error shows that those lines were sound.
 func read(in io.Reader, visit func(Line) error) (Header, error) {
-	r := reader{lines: bufio.NewScanner(in), sum: sha256.New()}
+	r := reader{lines: bufio.NewScanner(textfile.NewReader(in)), sum: sha256.New()}
 	r.lines.Buffer(nil, maxLineBytes)
 	header, err := r.header()
 	if err == nil {
@@ -44,7 +44,7 @@ type reader struct {
 func (r *reader) next() bool {
 	for r.lines.Scan() {
 		r.number++
-		line := bytes.TrimSpace(strictjson.TrimBOM(r.lines.Bytes()))
+		line := bytes.TrimSpace(textfile.TrimMark(r.lines.Bytes()))
 		r.text, r.commentedOut = bytes.TrimLeft(line, "# \t"), bytes.HasPrefix(line, []byte("#"))
 		if len(r.text) > 0 && (!r.commentedOut || r.text[0] == '{') {
 			return true
@@ -56,9 +56,6 @@ func (r *reader) next() bool {
 func (r *reader) header() (Header, error) {
 	if !r.next() {
 		return Header{}, errors.New("it is empty")
-	}
-	if bytes.HasPrefix(r.text, []byte("\xff\xfe")) || bytes.HasPrefix(r.text, []byte("\xfe\xff")) {
-		return Header{}, errors.New("it is UTF-16: convert it to UTF-8")
 	}
 	var f format
 	if err := json.Unmarshal(r.text, &f); err != nil || f.Format != formatName {

@@ -3,6 +3,8 @@ package coordapi
 import (
 	"context"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/internal/pacing/realtime"
 )
 
 // Runtime is the source of time and goroutines for package coord, so that a simulation can control
@@ -28,10 +30,8 @@ var processStart = time.Now()
 func (RealTime) Now() time.Duration { return time.Since(processStart) }
 
 // Sleep implements Runtime.
-func (r RealTime) Sleep(ctx context.Context, d time.Duration) error {
-	sleeping, cancel := r.WithTimeout(ctx, d)
-	defer cancel()
-	<-sleeping.Done()
+func (RealTime) Sleep(ctx context.Context, d time.Duration) error {
+	realtime.Sleep(ctx, d)
 	return ctx.Err()
 }
 

@@ -1,10 +1,7 @@
 // Package clock has the time by which the server for Kafka's clients measures how old things are.
 package clock
 
-import (
-	"context"
-	"time"
-)
+import "time"
 
 // A Clock counts the time since a server has started. It is monotonic, and its readings fit into an atomic.
 type Clock struct{ began time.Time }
@@ -14,15 +11,3 @@ func New() Clock { return Clock{time.Now()} }
 
 // Now is never 0, so 0 can stand for "never".
 func (c Clock) Now() time.Duration { return time.Since(c.began) + 1 }
-
-// Sleep reports whether the time has passed before ctx has ended.
-func Sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}

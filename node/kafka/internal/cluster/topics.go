@@ -12,8 +12,8 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/internal/kafkasettings"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/realtime"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups"
-	"github.com/hupe1980/rivven-cluster/node/kafka/internal/clock"
 	"github.com/hupe1980/rivven-cluster/node/kafka/internal/records"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
@@ -143,7 +143,7 @@ func (ts *Topics) Follow(ctx context.Context, changed func(topic.Key)) {
 			}
 		}
 		ts.apply(nil, true) // requests now ask the metadata themselves
-		if !clock.Sleep(ctx, rewatchPause) {
+		if !realtime.Sleep(ctx, rewatchPause) {
 			return
 		}
 	}

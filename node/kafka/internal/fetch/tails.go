@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/realtime"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups"
 	"github.com/hupe1980/rivven-cluster/node/kafka/internal/budget"
-	"github.com/hupe1980/rivven-cluster/node/kafka/internal/clock"
 	"github.com/hupe1980/rivven-cluster/node/kafka/internal/meters"
 	"github.com/hupe1980/rivven-cluster/node/kafka/internal/wire"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
@@ -164,7 +164,7 @@ func (ts *Tails) run(ctx context.Context, t *tail, q pageQuery) {
 	for {
 		p, err := readPage(ctx, ts.Logs, q, withOverhead(q.maxBytes), tailWait)
 		if err != nil { // a request's own read will find the error too
-			clock.Sleep(ctx, tailPause)
+			realtime.Sleep(ctx, tailPause)
 		}
 		if !ts.deliver(t, p) {
 			return

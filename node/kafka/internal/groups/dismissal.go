@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/ledger"
-	"github.com/hupe1980/rivven-cluster/node/kafka/internal/clock"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/realtime"
 )
 
 // A producer of librdkafka remembers the coordinator to which it sends offsets. If that broker leaves the metadata meanwhile, its
@@ -60,7 +60,7 @@ func (h *Handlers) Dismiss(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, maxDismissal)
 	defer cancel()
 	for h.dismissal.begin() {
-		if !clock.Sleep(ctx, 20*time.Millisecond) {
+		if !realtime.Sleep(ctx, 20*time.Millisecond) {
 			return
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/node/kafka/internal/clock"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/realtime"
 )
 
 const (
@@ -20,21 +20,21 @@ func (s *Server) StopAccepting(ctx context.Context, listener int) {
 	l := s.listeners[listener]
 	_ = l.Close() // nothing is lost if that fails
 	if len(s.connsOf(l)) > 0 {
-		clock.Sleep(ctx, drainNotice)
+		realtime.Sleep(ctx, drainNotice)
 	}
 }
 
 // Redirect drains a listener whose clients know other brokers. After a notice, its requests get errors that send them there.
 func (s *Server) Redirect(ctx context.Context, listener int) {
 	l := s.listeners[listener]
-	clock.Sleep(ctx, drainNotice)
+	realtime.Sleep(ctx, drainNotice)
 	l.isRedirecting.Store(true)
 	conns := s.connsOf(l)
 	for _, c := range conns {
 		c.interrupt()
 	}
 	if len(conns) > 0 {
-		clock.Sleep(ctx, drainRedirect)
+		realtime.Sleep(ctx, drainRedirect)
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/hupe1980/rivven-cluster/node/kafka/internal/clock"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/realtime"
 	"github.com/hupe1980/rivven-cluster/node/kafka/internal/meters"
 )
 
@@ -29,7 +29,7 @@ func (s *Server) accept(l *listener) {
 		switch {
 		case err == nil:
 			s.Admit(socket, l.index)
-		case errors.Is(err, net.ErrClosed), !clock.Sleep(s.ctx, acceptPause):
+		case errors.Is(err, net.ErrClosed), !realtime.Sleep(s.ctx, acceptPause):
 			return
 		}
 	}

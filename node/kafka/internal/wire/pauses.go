@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/hupe1980/rivven-cluster/node/kafka/internal/clock"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/realtime"
 	"github.com/hupe1980/rivven-cluster/node/kafka/internal/meters"
 )
 
@@ -128,7 +128,7 @@ func (c *Call) noteOpening() {
 func (c *Conn) awaitGrace() {
 	if !c.awaitedFirstResponse {
 		awake, _ := c.server.Pauses.Check(c.server.ctx)
-		clock.Sleep(c.ctx, time.Until(awake.thawedAt.Add(ThawGrace)))
+		realtime.Sleep(c.ctx, time.Until(awake.thawedAt.Add(ThawGrace)))
 	}
 }
 

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
-	"github.com/asynkron/protoactor-go/extensions"
 
+	"github.com/hupe1980/rivven-cluster/internal/process/extension"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/schedule"
 )
@@ -20,25 +20,11 @@ type SharedLimiter struct {
 	limiter schedule.QueueLimiter
 }
 
-var (
-	extensionID = extensions.NextExtensionID()
-	// registering guards the first use in each actor system.
-	registering sync.Mutex
-)
-
-// ExtensionID implements protoactor's extensions.Extension.
-func (*SharedLimiter) ExtensionID() extensions.ExtensionID { return extensionID }
+var limiterSlot = extension.NewSlot()
 
 // LimiterOf returns the limiter of an actor system.
 func LimiterOf(system *actor.ActorSystem) *SharedLimiter {
-	registering.Lock()
-	defer registering.Unlock()
-	g, ok := system.Extensions.Get(extensionID).(*SharedLimiter)
-	if !ok {
-		g = &SharedLimiter{}
-		system.Extensions.Register(g)
-	}
-	return g
+	return extension.Get(system, limiterSlot, func() *SharedLimiter { return &SharedLimiter{} })
 }
 
 // change runs a function under the lock, and then wakes the partitions whose turn has come on some ways.

@@ -5,11 +5,11 @@ import (
 	"sync/atomic"
 
 	"github.com/asynkron/protoactor-go/actor"
-	"github.com/asynkron/protoactor-go/extensions"
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/process/extension"
 	"github.com/hupe1980/rivven-cluster/internal/process/lifetime"
 	"github.com/hupe1980/rivven-cluster/internal/status/vitals"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/topicview"
@@ -61,14 +61,13 @@ type storages struct {
 	lastWarning string
 }
 
-var (
-	extensionID = extensions.NextExtensionID()
-	// registering guards the first use in each actor system.
-	registering sync.Mutex
-)
+// latest has the node that runs in an actor system, or that has run there last.
+type latest struct {
+	mu   sync.Mutex
+	node *node
+}
 
-// ExtensionID implements protoactor's extensions.Extension.
-func (*node) ExtensionID() extensions.ExtensionID { return extensionID }
+var latestSlot = extension.NewSlot()
 
 // nodeOf also starts the exchange, unless it runs.
 func nodeOf(ctx actor.Context) (*node, error) {
@@ -76,11 +75,12 @@ func nodeOf(ctx actor.Context) (*node, error) {
 	if err != nil {
 		return nil, err
 	}
-	registering.Lock()
-	defer registering.Unlock()
+	current := extension.Get(ctx.ActorSystem(), latestSlot, func() *latest { return &latest{} })
+	current.mu.Lock()
+	defer current.mu.Unlock()
 	system := actors.Of(ctx)
 	phase, kept := lifetime.Of(ctx.ActorSystem()).Phase(), &storages{inUse: map[topic.Key]bool{}, damaged: map[topic.Key]error{}}
-	if last, ok := system.Extensions.Get(extensionID).(*node); ok {
+	if last := current.node; last != nil {
 		if last.phase == phase {
 			return last, nil
 		}
@@ -112,7 +112,7 @@ func nodeOf(ctx actor.Context) (*node, error) {
 	n.logSyncs = m.Counter("rivven_topiclog_syncs_total", syncs, "file", "log")
 	n.journalSyncs = m.Counter("rivven_topiclog_syncs_total", syncs, "file", "journal")
 	n.journalRefusals = m.Counter("rivven_topiclog_journal_refusals_total", "Times that a log has synced its own file because the journal was being created, was full, had no room on the disk or had failed.")
-	system.Extensions.Register(n)
+	current.node = n
 	return n, nil
 }
 

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hupe1980/rivven-cluster/internal/text/textfile"
 	"github.com/hupe1980/rivven-cluster/internal/web/incoming"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/values/footprint"
@@ -251,7 +252,7 @@ func readBody(w http.ResponseWriter, r *http.Request, from io.ReadCloser) ([]byt
 	case err != nil:
 		return nil, failf(codeInvalid, "reading the body: %v", err)
 	}
-	return bytes.TrimPrefix(body, []byte("\ufeff")), nil // editors on Windows add a byte order mark
+	return textfile.TrimMark(body), nil
 }
 
 // reserve charges size, the estimated memory of a decoded body, to the node's limit. It returns the bytes that the

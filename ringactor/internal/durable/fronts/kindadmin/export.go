@@ -12,6 +12,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
+	"github.com/hupe1980/rivven-cluster/internal/text/textfile"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/kindclient"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
@@ -131,7 +132,7 @@ func (k Kind) split(text []byte, number int) ([]share, error) {
 	number--
 	for line := range bytes.Lines(text) {
 		number++
-		if line = bytes.TrimSpace(bytes.TrimPrefix(line, []byte("\ufeff"))); len(line) == 0 {
+		if line = bytes.TrimSpace(textfile.TrimMark(line)); len(line) == 0 {
 			continue
 		}
 		record, err := parseLine(line)
