@@ -4,8 +4,6 @@ go 1.26.0
 
 require (
 	github.com/asynkron/protoactor-go v0.0.0-20240822202345-3c0e61ca19c9
-	github.com/buraksezer/consistent v0.10.0
-	github.com/cespare/xxhash/v2 v2.3.0
 	github.com/dbos-inc/dbos-transact-golang v1.9.0
 	github.com/hashicorp/go-hclog v1.6.3
 	github.com/hashicorp/memberlist v0.7.0
@@ -20,7 +18,6 @@ require (
 	github.com/quic-go/quic-go v0.67.0
 	github.com/redis/go-redis/v9 v9.24.1
 	github.com/restatedev/sdk-go v1.2.0
-	github.com/serialx/hashring v0.0.0-20200727003509-22c0c7ab6b1b
 	github.com/twmb/franz-go v1.22.5
 	github.com/twmb/franz-go/pkg/kmsg v1.15.3
 	go.etcd.io/bbolt v1.5.1
@@ -31,10 +28,12 @@ require (
 	golang.org/x/sys v0.51.0
 	google.golang.org/grpc v1.83.2
 	google.golang.org/protobuf v1.36.12
-	stathat.com/c/consistent v1.0.0
 )
 
-require github.com/pierrec/lz4/v4 v4.1.34 // indirect
+require (
+	github.com/cespare/xxhash/v2 v2.3.0 // indirect
+	github.com/pierrec/lz4/v4 v4.1.34 // indirect
+)
 
 require (
 	filippo.io/age v1.3.2 // indirect

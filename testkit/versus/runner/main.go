@@ -16,7 +16,7 @@ import (
 )
 
 // Known are the suites that the command line takes; one that is not registered is refused by name.
-var Known = []string{"raft", "remote", "swim", "ring", "route", "idle", "kv", "store", "query", "workflow", "topic", "kafka", "overload"}
+var Known = []string{"raft", "remote", "swim", "route", "idle", "kv", "store", "query", "workflow", "topic", "kafka", "overload"}
 
 // Main is the command line: the name of a suite and flags, in any order. It returns the exit code: 0, 1 where
 // something could not be measured, 2 where the command line can't be read. Limits that are not reached change
