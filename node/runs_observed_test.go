@@ -67,9 +67,9 @@ func withBaggage(ctx context.Context, digit, members string) context.Context {
 	return propagation.Baggage{}.Extract(propagation.TraceContext{}.Extract(ctx, headers), headers)
 }
 
-// awaitLevelOfRuns uses a request that is refused below feature level 5.
-func awaitLevelOfRuns(t *testing.T, none workflow.ScheduleHandle) {
-	until(t, "the workflow has all features", time.Minute, func() error {
+// awaitWorkflow waits until the workflow serves requests.
+func awaitWorkflow(t *testing.T, none workflow.ScheduleHandle) {
+	until(t, "the workflow answers", time.Minute, func() error {
 		if err := none.Resume(t.Context()); !strings.Contains(fmt.Sprint(err), "has no schedule") {
 			return err
 		}
@@ -84,7 +84,7 @@ func TestATraceAndItsBaggageFollowARun(t *testing.T) {
 	f.start(0, node.WithKinds(kind), node.WithTracerProvider(sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(recorder))))
 	f.ready(f.nodes...)
 	n := f.nodes[0]
-	awaitLevelOfRuns(t, flow.Scheduled(n, "none"))
+	awaitWorkflow(t, flow.Scheduled(n, "none"))
 	c, err := client.New(client.Config{Addresses: []string{n.AdminAddress()}, AddHeaders: func(ctx context.Context, h http.Header) {
 		propagation.NewCompositeTextMapPropagator(propagation.TraceContext{}, propagation.Baggage{}).Inject(ctx, propagation.HeaderCarrier(h))
 	}})
@@ -127,7 +127,7 @@ func TestEveryRequestKeepsItsBaggageWithoutTracing(t *testing.T) {
 		f.start(i, node.WithKinds(kind))
 	}
 	f.ready(f.nodes...)
-	awaitLevelOfRuns(t, flow.Scheduled(f.nodes[0], "none"))
+	awaitWorkflow(t, flow.Scheduled(f.nodes[0], "none"))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var callers sync.WaitGroup
@@ -192,7 +192,7 @@ func TestRunsAreCountedOnce(t *testing.T) {
 	}
 	f.ready(f.nodes...)
 	n, ctx := f.nodes[0], t.Context()
-	awaitLevelOfRuns(t, flow.Scheduled(n, "none"))
+	awaitWorkflow(t, flow.Scheduled(n, "none"))
 	var faults []error
 	for range 2 {
 		for id, round := range map[string]int{"completed": 0, "failed": 1, "cancelled": 1, "killed": 1} {
@@ -248,7 +248,7 @@ func TestBaggageNeverMakesATurnTooLarge(t *testing.T) {
 		return 0, errors.New("not now")
 	}, ringactor.Backoff(time.Hour, time.Hour)))))
 	f.ready(f.nodes...)
-	awaitLevelOfRuns(t, flow.Scheduled(f.nodes[0], "none"))
+	awaitWorkflow(t, flow.Scheduled(f.nodes[0], "none"))
 	ctx, cancel := context.WithTimeout(withBaggage(t.Context(), "0", "t="+strings.Repeat("x", 1000)), time.Minute)
 	defer cancel()
 	for _, size := range []int{700, 1040} {

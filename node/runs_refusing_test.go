@@ -63,7 +63,7 @@ func TestThePanicOfARunReachesTheLogAndNoService(t *testing.T) {
 	}
 	defer c.Close()
 	for name, flow := range flows {
-		awaitLevelOfRuns(t, flow.Scheduled(f.nodes[0], "none"))
+		awaitWorkflow(t, flow.Scheduled(f.nodes[0], "none"))
 		isBroken.Store(false)
 		run, err := flow.Start(ctx, ringactor.Via(c), "a", 0)
 		if err != nil {
@@ -111,7 +111,7 @@ func TestTheLimitsOfARunAreCounted(t *testing.T) {
 	f, registry := newFleet(t, 1), prometheus.NewRegistry()
 	f.start(0, node.WithKinds(flow.With(ringactor.Replicas(1))), node.WithMetrics(registry, registry))
 	f.ready(f.nodes...)
-	awaitLevelOfRuns(t, flow.Scheduled(f.nodes[0], "none"))
+	awaitWorkflow(t, flow.Scheduled(f.nodes[0], "none"))
 	var callers sync.WaitGroup
 	defer callers.Wait()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)

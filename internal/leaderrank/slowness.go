@@ -23,15 +23,11 @@ type Slowness struct {
 	Detour time.Duration
 }
 
-// unknownDelay stands for the delay of a slow node that gives no estimate. Such a node is of an earlier version, and
-// would hand any leadership back.
+// unknownDelay stands for the delay of a slow node whose estimate can't be read.
 const unknownDelay = time.Hour
 
 // Yields reports whether a healthy node in any zone would answer sooner.
 func (s Slowness) Yields() bool { return s.Delay > s.Detour }
-
-// HandsBack reports whether the node is of an earlier version, and leads nothing while it is slow.
-func (s Slowness) HandsBack() bool { return s.Delay == unknownDelay }
 
 // Tag returns the value of [TagDelay].
 func (s Slowness) Tag() string {

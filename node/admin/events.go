@@ -140,12 +140,12 @@ func (s eventHandlers) watchConfig(w http.ResponseWriter, r *http.Request) error
 				continue
 			}
 			for _, changes := range page.Values {
-				if err := q.sendChanges(r.Context(), out, changes, known); err != nil {
+				if err := q.sendChanges(out, changes, known); err != nil {
 					return err
 				}
 			}
 			position = page.Last
-			if page.Changed != nil && !out.Wait(page.Changed, q.positions.id(r.Context(), position)) {
+			if page.Changed != nil && !out.Wait(page.Changed, q.positions.id(position)) {
 				return nil
 			}
 		}
@@ -153,7 +153,7 @@ func (s eventHandlers) watchConfig(w http.ResponseWriter, r *http.Request) error
 }
 
 // sendChanges sends the changes of one revision. Only the last one has an id, so that a client gets all of them or none.
-func (q watch) sendChanges(ctx context.Context, out *streams.Stream, changes []client.ConfigEvent, known listing) error {
+func (q watch) sendChanges(out *streams.Stream, changes []client.ConfigEvent, known listing) error {
 	var selected []client.ConfigEvent
 	for _, c := range changes {
 		if q.selects(c.Key) && !known.contains(c.Key, c.Revision) {
@@ -163,7 +163,7 @@ func (q watch) sendChanges(ctx context.Context, out *streams.Stream, changes []c
 	for i, c := range selected {
 		id := ""
 		if i == len(selected)-1 {
-			id = q.positions.id(ctx, c.Revision)
+			id = q.positions.id(c.Revision)
 		}
 		if err := out.Send(id, c); err != nil {
 			return err
@@ -222,7 +222,7 @@ func (q watch) sendEntries(ctx context.Context, out *streams.Stream) (listing, e
 		}
 		pages = append(pages, listedPage{"", list.Revision})
 		first := pages[0].index // changes since then may follow
-		return pages, out.Send(q.positions.id(ctx, first), client.ConfigEvent{Type: client.ConfigCurrent, Revision: first, Cluster: q.cfg.Self.ClusterID()})
+		return pages, out.Send(q.positions.id(first), client.ConfigEvent{Type: client.ConfigCurrent, Revision: first, Cluster: q.cfg.Self.ClusterID()})
 	}
 }
 

@@ -218,22 +218,10 @@ func TestProxiesAreToldNotToBufferStreams(t *testing.T) {
 	}
 }
 
-// upgrade gives all nodes this version's feature level.
-func (w *world) upgrade(t *testing.T) {
-	t.Helper()
-	for id := uint64(1); id <= 3; id++ {
-		w.setUp(t, &metadata.RegisterNode{Node: &metadata.Node{
-			NodeId: id, Replica: id * 10, Name: fmt.Sprint("node", id), Address: fmt.Sprintf("node%d:9093", id),
-			GossipAddress: fmt.Sprintf("node%d:7946", id), Weight: 1, Generation: 2, FeatureLevel: metadata.FeatureLevel,
-		}})
-	}
-}
-
 func TestWatchResetsAfterARestore(t *testing.T) {
 	first := newWorld(t)
 	restored := newWorld(t, func(c *admin.Config) { c.Self.ClusterID = func() string { return "c2" } })
 	for _, w := range []*world{first, restored} {
-		w.upgrade(t)
 		w.write(t, "k", "saved")
 	}
 	c, err := client.New(client.Config{Addresses: []string{first.url, restored.url}})
@@ -267,16 +255,10 @@ func TestWatchResetsAfterARestore(t *testing.T) {
 	expect(next(t, c.WatchConfig(t.Context(), stored)), "put k new")
 }
 
-// A client may continue at a node of an older version, which takes only revisions.
-func TestPositionsAreRevisionsUntilAllNodesAreUpgraded(t *testing.T) {
+func TestPositionsNameTheirCluster(t *testing.T) {
 	w := newWorld(t)
-	for _, suffix := range []string{"", "@c1"} {
-		want := fmt.Sprintf("id: %d%s\n", w.write(t, "k", "v"), suffix)
-		if _, body := (request{method: "GET", path: "/v1/watch?follow=false"}).do(t, w.url); !strings.Contains(body, want) {
-			t.Errorf("got %q, want %q", body, want)
-		}
-		if suffix == "" {
-			w.upgrade(t)
-		}
+	want := fmt.Sprintf("id: %d@c1\n", w.write(t, "k", "v"))
+	if _, body := (request{method: "GET", path: "/v1/watch?follow=false"}).do(t, w.url); !strings.Contains(body, want) {
+		t.Errorf("got %q, want %q", body, want)
 	}
 }

@@ -15,7 +15,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/node/admin"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/repair"
@@ -117,8 +116,8 @@ var exchanges = []exchange{
 	{operation: "GET /v1/status", path: "/v1/status?topic=demo", want: 400, code: client.CodeInvalid},
 	{operation: "GET /v1/status", path: "/v1/status?summary&topic=a/b", want: 400, code: client.CodeInvalid},
 	{operation: "GET /v1/status", path: "/v1/status?summary&limit=-1", want: 400, code: client.CodeInvalid},
-	{operation: "PUT /v1/balance/pause", want: 409, code: client.CodeRefused},
-	{operation: "PUT /v1/balance/pause", fault: muteChanges, want: 504, code: client.CodeTimeout},
+	{operation: "PUT /v1/balance/pause", want: 204},
+	{operation: "PUT /v1/balance/pause", fault: muteChanges, want: 504, code: client.CodeUnknownOutcome},
 	{operation: "DELETE /v1/balance/pause", want: 204},
 	{operation: "DELETE /v1/balance/pause", fault: muteChanges, want: 504, code: client.CodeUnknownOutcome},
 	{operation: "GET /v1/plan", want: 200},
@@ -144,11 +143,11 @@ var exchanges = []exchange{
 	{operation: "GET /v1/kinds/{name}", path: "/v1/kinds/cart", fault: muteChanges, want: 504, code: client.CodeTimeout},
 	{operation: "PATCH /v1/kinds/{name}", path: "/v1/kinds/cart", body: `{"replicas":5}`, want: 400, code: client.CodeInvalid},
 	{operation: "PATCH /v1/kinds/{name}", path: "/v1/kinds/nil", body: `{"replication_factor":5}`, want: 404, code: client.CodeNotFound},
-	{operation: "PATCH /v1/kinds/{name}", path: "/v1/kinds/cart", body: `{"replication_factor":5}`, want: 409, code: client.CodeRefused},
+	{operation: "PATCH /v1/kinds/{name}", path: "/v1/kinds/cart", body: `{"partitions":4}`, want: 409, code: client.CodeRefused},
 	{operation: "PATCH /v1/kinds/{name}", path: "/v1/kinds/cart", body: `{"replication_factor":5}`, fault: muteChanges, want: 504, code: client.CodeTimeout},
 	{operation: "POST /v1/splits/{name}", path: "/v1/splits/cart", body: `{"to":4,"partition":0}`, want: 400, code: client.CodeInvalid},
 	{operation: "POST /v1/splits/{name}", path: "/v1/splits/nil", body: `{}`, want: 404, code: client.CodeNotFound},
-	{operation: "POST /v1/splits/{name}", path: "/v1/splits/cart", body: `{}`, want: 409, code: client.CodeRefused},
+	{operation: "POST /v1/splits/{name}", path: "/v1/splits/cart", body: `{"partition":0}`, want: 409, code: client.CodeRefused},
 	{operation: "POST /v1/splits/{name}", path: "/v1/splits/cart", body: `{}`, fault: closing, want: 503, code: client.CodeShuttingDown},
 	{operation: "POST /v1/splits/{name}", path: "/v1/splits/cart", body: `{}`, fault: muteChanges, want: 504, code: client.CodeTimeout},
 	{operation: "POST /v1/repair/plan", path: "/v1/repair/plan?lost=2&lost=3", want: 200},
@@ -273,7 +272,7 @@ var exchanges = []exchange{
 	{operation: "GET /debug/bundle", want: 200},
 	{operation: "GET /v1/wipe", want: 200},
 	{operation: "GET /v1/wipe", fault: mute, want: 504, code: client.CodeTimeout},
-	{operation: "POST /v1/wipe", want: 409, code: client.CodeRefused},
+	{operation: "POST /v1/wipe", want: 200},
 	{operation: "POST /v1/wipe", fault: mute, want: 504, code: client.CodeTimeout},
 	{operation: "POST /v1/backup/renew", want: 409, code: client.CodeRefused},
 	{operation: "POST /v1/backup/renew", path: "/v1/backup/renew?unencrypted=perhaps", want: 400, code: client.CodeInvalid},
@@ -361,9 +360,6 @@ func TestServerMatchesOpenAPI(t *testing.T) {
 		judge(e.operation, base, request{method: method, path: path, body: e.body, header: e.header}, e.want, e.code)
 	}
 	w.on(nil)
-	for id := uint64(1); id <= 3; id++ {
-		w.setUp(t, &metadata.UpdateNode{NodeId: id, Generation: 1, FeatureLevel: new(uint32(metadata.LevelRepair))})
-	}
 	judge("PATCH /v1/kinds/{name}", w.url, request{method: "PATCH", path: "/v1/kinds/cart", body: `{"replication_factor":5}`}, 200, "")
 	judge("PATCH /v1/kinds/{name}", w.url, request{method: "PATCH", path: "/v1/kinds/cart", body: `{"replication_factor":99}`}, 400, client.CodeInvalid)
 	judge("POST /v1/splits/{name}", w.url, request{method: "POST", path: "/v1/splits/cart", body: `{"to":64}`}, 200, "")
@@ -371,12 +367,6 @@ func TestServerMatchesOpenAPI(t *testing.T) {
 	w.setUp(t, &metadata.SetConfig{Key: "cluster$backup/schedule", Value: fmt.Appendf(nil, `{"cluster":%q,"series":"s","ticket":1}`, w.cfg.Self.ClusterID())})
 	judge("POST /v1/backup/renew", w.url, request{method: "POST", path: "/v1/backup/renew"}, 204, "")
 	judge("POST /v1/backup/accept", w.url, request{method: "POST", path: "/v1/backup/accept"}, 204, "")
-	upgraded := newWorld(t)
-	for id := uint64(1); id <= 3; id++ {
-		upgraded.setUp(t, &metadata.UpdateNode{NodeId: id, Generation: 1, FeatureLevel: new(uint32(featurelevel.BalancePauses))})
-	}
-	judge("POST /v1/wipe", upgraded.url, request{method: "POST", path: "/v1/wipe"}, 200, "")
-	judge("PUT /v1/balance/pause", upgraded.url, request{method: "PUT", path: "/v1/balance/pause"}, 204, "")
 	draining := newWorld(t)
 	for _, id := range []uint64{1, 2} {
 		draining.setUp(t, &metadata.UpdateNode{NodeId: id, Generation: 1, Drain: new(true)})

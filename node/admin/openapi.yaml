@@ -159,7 +159,6 @@ paths:
         '400': {$ref: '#/components/responses/Error'}
         '401': {$ref: '#/components/responses/Error'}
         '403': {$ref: '#/components/responses/Error'}
-        '409': {$ref: '#/components/responses/Error'}
         '503': {$ref: '#/components/responses/Error'}
         '504': {$ref: '#/components/responses/Error'}
     delete:
@@ -3630,7 +3629,7 @@ paths:
     get:
       operationId: watchConfig
       summary: The changes of configuration keys, as server-sent events.
-      description: 'The data of each frame is a ConfigEvent. The ids are REVISION@CLUSTER, or revisions while a node has a feature level below 4. A stream without a position begins with a reset, the present values and a frame of the type current; then each change follows in its order. The same happens if the position is from before a restore, or if the node no longer has all changes after it. A node keeps the last changes up to 16 MiB. A node that can''t confirm that it is up to date refuses a new stream as unavailable after five seconds. It ends an open one after ten, with a frame named end: continue on another node.'
+      description: 'The data of each frame is a ConfigEvent. The ids are REVISION@CLUSTER. A stream without a position begins with a reset, the present values and a frame of the type current; then each change follows in its order. The same happens if the position is from before a restore, or if the node no longer has all changes after it. A node keeps the last changes up to 16 MiB. A node that can''t confirm that it is up to date refuses a new stream as unavailable after five seconds. It ends an open one after ten, with a frame named end: continue on another node.'
       parameters:
       - name: key
         in: query
@@ -3704,7 +3703,6 @@ paths:
         '400': {$ref: '#/components/responses/Error'}
         '401': {$ref: '#/components/responses/Error'}
         '403': {$ref: '#/components/responses/Error'}
-        '409': {$ref: '#/components/responses/Error'}
         '503': {$ref: '#/components/responses/Error'}
         '504': {$ref: '#/components/responses/Error'}
   /v1/write:

@@ -31,7 +31,7 @@ func exchangeWithTopics(t *testing.T, judge func(operation, base string, r reque
 	w := newWorld(t)
 	for id := uint64(1); id <= 4; id++ {
 		w.setUp(t, &metadata.RegisterNode{Node: &metadata.Node{
-			NodeId: id, Replica: id * 10, Address: fmt.Sprintf("node%d:9093", id), Weight: 1, Generation: 2, FeatureLevel: featurelevel.Tracking, TopicPatterns: []string{"*"},
+			NodeId: id, Replica: id * 10, Address: fmt.Sprintf("node%d:9093", id), Weight: 1, Generation: 2, FeatureLevel: featurelevel.Latest, TopicPatterns: []string{"*"},
 		}})
 	}
 	requestTo := func(operation, name, body string) request {

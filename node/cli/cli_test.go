@@ -227,7 +227,11 @@ func (s *standIn) stream(pattern string, events ...any) {
 }
 
 func reply(w http.ResponseWriter, status int, body any) {
-	w.Header().Set("Cache-Control", "no-store")
+	encoded, _ := json.Marshal(body)
+	var failure struct{ Code string }
+	if json.Unmarshal(encoded, &failure) == nil && failure.Code != "" {
+		w.Header().Set("Rivven-Code", failure.Code)
+	}
 	w.WriteHeader(status)
 	_ = json.NewEncoder(w).Encode(body)
 }

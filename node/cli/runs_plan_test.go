@@ -122,7 +122,6 @@ func (p parcels) edit(oldAndNew ...string) {
 func (p parcels) proxy(handle func(w http.ResponseWriter, r *http.Request, node http.Handler)) string {
 	node := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: p.AdminAddress()})
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Cache-Control", "no-store") // as a node does
 		handle(w, r, node)
 	}))
 	p.t.Cleanup(server.Close)

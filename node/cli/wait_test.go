@@ -127,10 +127,9 @@ func TestWaitIgnoresADeadNodeOnceItIsRemoved(t *testing.T) {
 		groups   *client.Redundancy
 		ready    bool
 	}{
-		"removed":               {replicas: 1, groups: &client.Redundancy{}, ready: true},
-		"registered":            {replicas: 1, groups: &client.Redundancy{}, down: down},
-		"with a replica":        {replicas: 2, groups: &client.Redundancy{}},
-		"of an earlier version": {replicas: 1},
+		"removed":        {replicas: 1, groups: &client.Redundancy{}, ready: true},
+		"registered":     {replicas: 1, groups: &client.Redundancy{}, down: down},
+		"with a replica": {replicas: 2, groups: &client.Redundancy{}},
 	} {
 		server := httptest.NewServer(newFormingCluster(c.replicas, formingStep{health: 200, nodes: nodes, leader: 1, down: c.down, groups: c.groups}))
 		_, stderr, exit := run(t, "wait", "--timeout", "2s", "--server", server.URL)

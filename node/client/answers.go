@@ -47,8 +47,8 @@ func (r call) classifyError(res *http.Response, answer []byte, out any) *Error {
 
 // believes reports whether the code in the body of an answer counts as a node's. Proxies write JSON with codes, too.
 //
-// Nodes up to 0.5 don't repeat the code in a header. They always send a code with its own status, and forbid caching.
-// The latter tells them from a proxy that says "unavailable" after it has passed a write on.
+// A node repeats the code in a header. Without that header, a code counts only if it has its own status. A server error
+// for a write never does, because a proxy may say "unavailable" after it has passed the write on.
 func (r call) believes(res *http.Response, code Code) bool {
 	switch {
 	case code != "" && res.Header.Get(relay.CodeHeader) == string(code):
@@ -56,7 +56,7 @@ func (r call) believes(res *http.Response, code Code) bool {
 	case statuses[code] != res.StatusCode:
 		return false
 	}
-	return !r.write || res.StatusCode < http.StatusInternalServerError || slices.Contains(res.Header.Values("Cache-Control"), "no-store")
+	return !r.write || res.StatusCode < http.StatusInternalServerError
 }
 
 // malformed lists the statuses with which a server rejects the address, the form or the credentials of a request, before

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"net/url"
 	"strconv"
 
@@ -15,13 +14,9 @@ func (c *Client) Status(ctx context.Context) (*Status, error) {
 }
 
 // StatusSummary is like [Client.Status], but counts the partitions of topics instead of listing them, so its size
-// doesn't depend on their number. A node of an earlier version returns its whole status, whose TopicSummary is nil.
+// doesn't depend on their number.
 func (c *Client) StatusSummary(ctx context.Context) (*Status, error) {
-	status, err := Invoke(ctx, c, Operations.GetStatus(), nil, url.Values{"summary": {"true"}})
-	if errors.Is(err, CodeInvalid) { // the node doesn't know the parameter
-		return c.Status(ctx)
-	}
-	return status, err
+	return Invoke(ctx, c, Operations.GetStatus(), nil, url.Values{"summary": {"true"}})
 }
 
 // Members returns the members as seen by the node that answers.
@@ -76,7 +71,7 @@ func (c *Client) Plan(ctx context.Context, draining ...uint64) (*Plan, error) {
 }
 
 // PauseBalance keeps the cluster from starting moves of replicas that only improve their spread. Repairs, drains,
-// reassignments and changes of leaders go on. It fails with CodeRefused until all nodes have feature level 7.
+// reassignments and changes of leaders go on.
 func (c *Client) PauseBalance(ctx context.Context) error {
 	return errorOf(Invoke(ctx, c, Operations.PauseBalance(), nil, nil))
 }

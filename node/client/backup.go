@@ -15,7 +15,7 @@ import (
 
 // Backup copies a backup of all groups of the cluster to w, through the first node that can collect
 // one. If groups can't be read, the error names them. Only ctx limits the time. Check the result
-// with recovery.Inspect: a node of an earlier version sends only the groups that it has itself.
+// with recovery.Inspect.
 // The result isn't encrypted: see [Client.BackupKeys].
 func (c *Client) Backup(ctx context.Context, w io.Writer) error {
 	return c.BackupWith(ctx, w, BackupOptions{})

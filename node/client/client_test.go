@@ -37,9 +37,12 @@ func serve(t *testing.T, h http.HandlerFunc) *node {
 	return n
 }
 
-// answer writes what a node of 0.5 would.
+// answer writes what a node would.
 func answer(w http.ResponseWriter, status int, body string) {
-	w.Header().Set("Cache-Control", "no-store")
+	var failure struct{ Code string }
+	if json.Unmarshal([]byte(body), &failure) == nil && failure.Code != "" {
+		w.Header().Set("Rivven-Code", failure.Code)
+	}
 	w.WriteHeader(status)
 	_, _ = io.WriteString(w, body)
 }

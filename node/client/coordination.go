@@ -31,9 +31,6 @@ func (b backend) Get(ctx context.Context, key string) (coord.Entry, error) {
 
 func (b backend) List(ctx context.Context, prefix, after string, limit int) (coordapi.Page[coord.Entry], error) {
 	list, err := b.ListConfig(ctx, ListOptions{Prefix: prefix, After: after, Limit: limit})
-	if err == nil && list.Revision == 0 {
-		err = &Error{Code: CodeUnsupported, Message: "the node lists keys without a revision, so it runs an older version: ask an upgraded node"}
-	}
 	if err != nil {
 		return coordapi.Page[coord.Entry]{}, coordError(err)
 	}

@@ -138,8 +138,7 @@ type WatchOptions struct {
 	// has all of them. With 0 the stream begins with a ConfigReset.
 	After uint64
 	// Cluster is the id of the cluster in which After was read, from a ConfigList or a ConfigCurrent. If the cluster was
-	// restored since then, the stream begins with a ConfigReset. Set it when you continue from a stored revision. All nodes
-	// need feature level 4.
+	// restored since then, the stream begins with a ConfigReset. Set it when you continue from a stored revision.
 	Cluster string
 	// Recorded ends the stream after the changes that have already happened.
 	Recorded bool

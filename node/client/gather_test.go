@@ -142,21 +142,13 @@ func TestOnlyHarmlessWritesAreRepeated(t *testing.T) {
 	}
 }
 
-func TestNodeOfAnOlderVersionIsUnsupported(t *testing.T) {
-	c := clientOfHandlers(t, time.Hour, func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/v1/config" {
-			fmt.Fprint(w, `{"entries":[],"more":false}`)
-			return
-		}
+func TestUnknownRouteIsUnsupported(t *testing.T) {
+	c := clientOfHandlers(t, time.Hour, func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusNotFound)
 		fmt.Fprint(w, `{"code":"not_found","message":"no such path: see openapi.yaml for the list"}`)
 	}).Coordination()
-	_, _, listing := c.List(t.Context(), "")
-	_, leader := c.Leader(t.Context(), "a/b")
-	for _, err := range []error{listing, leader} {
-		if !errors.Is(err, coord.ErrUnsupported) {
-			t.Errorf("got %v", err)
-		}
+	if _, err := c.Leader(t.Context(), "a/b"); !errors.Is(err, coord.ErrUnsupported) {
+		t.Errorf("got %v", err)
 	}
 }
 

@@ -193,7 +193,7 @@ func (operations) PauseBalance() (op operation.Of[none, none]) {
 		Needs:   operation.Admin,
 		Summary: "Start no moves of replicas that only improve their spread. Repairs, drains and changes of leaders go on.",
 		Answer:  "The moves for balance are paused.",
-		Errors:  []int{409, 504},
+		Errors:  []int{504},
 	})
 	return op
 }

@@ -107,8 +107,8 @@ func (operations) WatchConfig() (op operation.Of[none, *ConfigEvent]) {
 		Scoped:  true,
 		Slow:    true,
 		Summary: "The changes of configuration keys, as server-sent events.",
-		Description: "The data of each frame is a ConfigEvent. The ids are REVISION@CLUSTER, or revisions while a node has a feature " +
-			"level below 4. A stream without a position begins with a reset, the present values and a frame of the type current; " +
+		Description: "The data of each frame is a ConfigEvent. The ids are REVISION@CLUSTER. " +
+			"A stream without a position begins with a reset, the present values and a frame of the type current; " +
 			"then each change follows in its order. The same happens if the position is from before a restore, or if the node " +
 			"no longer has all changes after it. A node keeps the last changes up to 16 MiB. A node that can't confirm that it " +
 			"is up to date refuses a new stream as unavailable after five seconds. It ends an open one after ten, with a frame " +

@@ -140,7 +140,7 @@ func (operations) BeginWipe() (op operation.Of[none, *WipeStatus]) {
 		Destroys: true,
 		Summary:  "Remove erased data from the files of all nodes now.",
 		Answer:   "The wipe has begun. It is over once the field finished of GET /v1/wipe reaches the field begun of this answer.",
-		Errors:   []int{409, 504},
+		Errors:   []int{504},
 	})
 	return op
 }

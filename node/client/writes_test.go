@@ -51,7 +51,10 @@ func sharingClient(t *testing.T, handlers ...http.HandlerFunc) (_ *Client, singl
 
 func saying(status int, body string) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Cache-Control", "no-store")
+		var failure struct{ Code string }
+		if json.Unmarshal([]byte(body), &failure) == nil && failure.Code != "" {
+			w.Header().Set("Rivven-Code", failure.Code)
+		}
 		w.WriteHeader(status)
 		fmt.Fprint(w, body)
 	}

@@ -12,7 +12,7 @@ func TestEventsOfATrackedTopic(t *testing.T) {
 	l := newLab(t, 0)
 	for id := uint64(1); id <= 2; id++ {
 		l.apply(&metadata.RegisterNode{Node: &metadata.Node{
-			NodeId: id, Replica: id, Address: "a:1", Weight: 1, Generation: 1, FeatureLevel: featurelevel.Tracking, TopicPatterns: []string{"*"},
+			NodeId: id, Replica: id, Address: "a:1", Weight: 1, Generation: 1, FeatureLevel: featurelevel.Latest, TopicPatterns: []string{"*"},
 		}})
 	}
 	current := func() *metadata.Partition {

@@ -15,10 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/kafka"
-	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
@@ -315,30 +313,6 @@ func TestEachNodeShowsAllFoldersBehindOneAddress(t *testing.T) {
 	}
 	c.kill(2)
 	await(0, fmt.Sprintf(" node-1/0/1 node-2/0/1 node-3/%d/0", kerr.KafkaStorageError.Code))
-}
-
-func TestSettingsWhileANodeHasTheOldLevel(t *testing.T) {
-	c := startCluster(t, nil)
-	c.nodes[2].System().Root.Send(c.nodes[2].Swim(), &nodeview.ReplaceTags{
-		Owns: func(tag string) bool { return tag == ringactor.TagFeatureLevel },
-		Tags: map[string]string{ringactor.TagFeatureLevel: "10"},
-	})
-	w := c.dial(0)
-	check := alterRequest("ready", "segment.ms=5")
-	check.ValidateOnly = true
-	c.until("the node knows of the old level", func() bool {
-		return w.ask(check).(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode == kerr.InvalidConfig.Code
-	})
-	for _, offer := range w.ask(&kmsg.ApiVersionsRequest{}).(*kmsg.ApiVersionsResponse).ApiKeys {
-		if key := kmsg.Key(offer.ApiKey); key == kmsg.AlterConfigs || key == kmsg.Metadata && offer.MaxVersion != 8 {
-			t.Errorf("the node offers version %d of %s, which the old one doesn't serve", offer.MaxVersion, key.Name())
-		}
-	}
-	wantCode(t, "create", w.createTopic("orders", 3, "retention.ms=5000", "cleanup.policy=delete", "segment.ms=5"), nil)
-	wantCode(t, "a promise that the old node wouldn't keep", w.createTopic("stamped", 3, "message.timestamp.type=LogAppendTime"), kerr.InvalidConfig)
-	wantCode(t, "a setting with a twin", w.alter("orders", "min.insync.replicas=3"), nil)
-	wantCode(t, "a setting without one", w.alter("orders", "segment.ms=5"), kerr.InvalidConfig)
-	w.wantOwn("orders", "retention.ms=5000", "min.insync.replicas=3")
 }
 
 // checkAdminRoles has the requests of TestTLSAndRoles that are refused with other codes than a topic's.

@@ -10,12 +10,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
-	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
 // ownerLog has the owners of a topic's partitions, as the clients' callbacks report them.
@@ -97,27 +93,4 @@ func TestOnlyThePartitionsThatMovePause(t *testing.T) {
 	if len(described.Members) != 9 {
 		t.Errorf("the clients haven't used the consumer protocol: %+v", described)
 	}
-}
-
-func TestConsumerProtocolWaitsForAllNodes(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, nil)
-	w := c.dial(0)
-	announce := func(level string, offers int) {
-		c.nodes[2].System().Root.Send(c.nodes[2].Swim(), &nodeview.ReplaceTags{
-			Owns: func(tag string) bool { return tag == ringactor.TagFeatureLevel },
-			Tags: map[string]string{ringactor.TagFeatureLevel: level},
-		})
-		c.until(fmt.Sprint("the node offers ", offers, " of the requests"), func() bool {
-			keys := w.ask(&kmsg.ApiVersionsRequest{}).(*kmsg.ApiVersionsResponse).ApiKeys
-			return offers == len(slices.DeleteFunc(keys, func(k kmsg.ApiVersionsResponseApiKey) bool {
-				return k.ApiKey != kmsg.ConsumerGroupHeartbeat.Int16() && k.ApiKey != kmsg.ConsumerGroupDescribe.Int16()
-			}))
-		})
-	}
-	join := codeFor(&kmsg.ConsumerGroupHeartbeatRequest{Version: 1, Group: "billing", MemberID: "ann", SubscribedTopicNames: []string{"ready"}, Topics: []ownedTopic{}})
-	announce("11", 0)
-	wantCode(t, "a join beside an old node", join(w), kerr.NotCoordinator)
-	announce("12", 2)
-	c.until("the join succeeds", func() bool { return join(w) == 0 })
 }

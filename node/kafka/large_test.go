@@ -20,7 +20,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/kafka"
@@ -300,26 +299,18 @@ func startWithOwnStorage(t *testing.T) *cluster {
 }
 
 func TestLargeBatchesAreStoredAsBeforeWhereTheyDoNotFit(t *testing.T) {
-	upgrading := startCluster(t, nil)
-	upgrading.nodes[2].System().Root.Send(upgrading.nodes[2].Swim(), &nodeview.ReplaceTags{
-		Owns: func(tag string) bool { return tag == ringactor.TagFeatureLevel },
-		Tags: map[string]string{ringactor.TagFeatureLevel: "11"},
-	})
 	zip := allCodecs[1]
 	record := kafka.Batch(zip, strings.Repeat("x", 2<<20))
-	probe := upgrading.dial(0)
-	upgrading.until("the node knows of the old level", func() bool { return probe.produce("ready", 0, record).ErrorCode == kerr.MessageTooLarge.Code })
-	for _, c := range []*cluster{upgrading, startWithOwnStorage(t)} {
-		w := c.dial(0)
-		c.create("parts", 1)
-		wantCode(t, "a large record", w.produce("parts", 0, record).ErrorCode, kerr.MessageTooLarge)
-		values := orders("a", 53_000)
-		idempotent := kafka.Batch(func(b *kmsg.RecordBatch) { zip(b); from(7, 0)(b) }, values...)
-		wantCode(t, "an idempotent producer", w.produce("parts", 0, idempotent).ErrorCode, kerr.MessageTooLarge)
-		wantCode(t, "a large last record", w.produce("parts", 0, kafka.Batch(zip, "a", strings.Repeat("x", 2<<20))).ErrorCode, kerr.MessageTooLarge)
-		wantCode(t, "small records", w.produce("parts", 0, kafka.Batch(zip, values...)).ErrorCode, nil)
-		c.expectValues(1, "parts", values)
-	}
+	c := startWithOwnStorage(t)
+	w := c.dial(0)
+	c.create("parts", 1)
+	wantCode(t, "a large record", w.produce("parts", 0, record).ErrorCode, kerr.MessageTooLarge)
+	values := orders("a", 53_000)
+	idempotent := kafka.Batch(func(b *kmsg.RecordBatch) { zip(b); from(7, 0)(b) }, values...)
+	wantCode(t, "an idempotent producer", w.produce("parts", 0, idempotent).ErrorCode, kerr.MessageTooLarge)
+	wantCode(t, "a large last record", w.produce("parts", 0, kafka.Batch(zip, "a", strings.Repeat("x", 2<<20))).ErrorCode, kerr.MessageTooLarge)
+	wantCode(t, "small records", w.produce("parts", 0, kafka.Batch(zip, values...)).ErrorCode, nil)
+	c.expectValues(1, "parts", values)
 }
 
 func TestLargeBatchesMeetEachOtherAndAFailover(t *testing.T) {

@@ -55,7 +55,8 @@ func (h *host) standing(r *replica, p *consensus.Peer) (s leaderrank.Standing) {
 		s = h.standings.Of(r.group, p.GetNodeId())
 	}
 	now := h.env.Boot()
-	if s.Unable = now < r.leader.unable[p.GetReplica()] || s.HandsBack(); p.GetReplica() == h.cfg.Replica.Replica {
+	s.Unable = now < r.leader.unable[p.GetReplica()]
+	if p.GetReplica() == h.cfg.Replica.Replica {
 		s.Unable = h.isShort(r.group) || r.failure.isRecent(now)
 	}
 	return s

@@ -317,9 +317,7 @@ func (h *host) probed(ctx actor.Context, m *ProbeReplica, leader *actor.PID) {
 		default:
 			r.probes++
 			a := &ReplicaProbed{Runs: true, LastIndex: st.GetLastIndex(), ApplyLagMs: st.GetApplyLagMs(), FailedAgoMs: r.failure.agoMs(h.env.Boot())}
-			if h.isShort(r.group) {
-				a.Unable, a.FailedAgoMs = true, 1 // earlier versions understand only the second
-			}
+			a.Unable = h.isShort(r.group)
 			answer(a)
 		}
 	})

@@ -57,11 +57,11 @@ type Stamp struct {
 	After Cursor
 	// Follows is optional, and names the sequence of the writer's previous append to the partition, as in new(previous). The
 	// events are then stored only after that append, so a writer can have several in flight. An append that arrives
-	// too early waits for up to five seconds, or half of its time. It needs feature level 8.
+	// too early waits for up to five seconds, or half of its time.
 	Follows *uint64
 	// First is optional, and is for a writer that numbers its events: the append covers the numbers from First, which is at
 	// least 1, to Sequence. If it overlaps an earlier append that has another Sequence or fewer events, it fails with
-	// [ErrOutOfSequence], even without Follows. A leader below feature level 10 ignores First.
+	// [ErrOutOfSequence], even without Follows.
 	First uint64
 }
 

@@ -8,11 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
-	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 	"github.com/hupe1980/rivven-cluster/testkit"
@@ -206,16 +202,5 @@ func TestCompactedTopicSwitchesItsDeletion(t *testing.T) {
 		_, err := c.logs(n).Trim(c.ctx, "orders", 0, at)
 		c.expectRefusal(err, partition.ErrInvalid, "can't be trimmed")
 		c.expect(n, "orders", fromStart, "b=1")
-	})
-}
-
-func TestCompactedTopicDeletesOnlyAfterTheUpgrade(t *testing.T) {
-	simulate(t, testkit.Scenario{}, func(c *cluster) {
-		c.crash(c.Node(3))
-		c.sleep(time.Minute)
-		older := &metadata.UpdateNode{NodeId: 3, Generation: c.View().Table().Node(3).Generation, FeatureLevel: new(uint32(featurelevel.CompactDelete - 1))}
-		(&sizedCluster{cluster: c}).ask(actors.RaftName(actors.GroupMeta), consensus.NewPropose(older))
-		c.sleep(time.Second)
-		c.expectRefusal(c.topics().Create(c.ctx, "orders", withReplicas(1, deletingWith())), partition.ErrInvalid, "needs feature level 12")
 	})
 }

@@ -9,14 +9,11 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/inspection"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/client"
-	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/consumer"
@@ -194,17 +191,6 @@ func TestCompactedTopicRefusesWhatWouldLoseValues(t *testing.T) {
 		c.must(p.Produce(c.ctx, want...))
 		c.sleep(10 * time.Second)
 		c.expectRecords("orders", 1, want...)
-	})
-}
-
-func TestCompactedTopicWaitsForTheUpgrade(t *testing.T) {
-	simulate(t, testkit.Scenario{}, func(c *cluster) {
-		c.crash(c.Node(3))
-		c.sleep(time.Minute)
-		older := &metadata.UpdateNode{NodeId: 3, Generation: c.View().Table().Node(3).Generation, FeatureLevel: new(uint32(featurelevel.Compaction - 1))}
-		(&sizedCluster{cluster: c}).ask(actors.RaftName(actors.GroupMeta), consensus.NewPropose(older))
-		c.sleep(time.Second)
-		c.expectRefusal(c.topics().Create(c.ctx, "orders", withReplicas(1, compactedWith())), partition.ErrInvalid, "needs feature level 11")
 	})
 }
 

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
@@ -238,15 +237,6 @@ func TestOnlyLogsInOurFilesHaveRecordsByDefault(t *testing.T) {
 			_, err = c.logs(c.Node(3)).AppendRecords(c.ctx, tc.name, 0, nil, someRecords...)
 			c.check((err == nil) == (tc.want == "true"), "%s answers keys with the error %v", tc.name, err)
 		}
-	})
-}
-
-func TestRecordsAreRefusedUntilAllNodesAreUpgraded(t *testing.T) {
-	simulate(t, configuringLogs, func(c *cluster) {
-		c.holdAt(featurelevel.Records - 1)
-		c.expectRefusal(c.topics().Create(c.ctx, "orders", withRecords("true")), partition.ErrInvalid, "needs feature level 10")
-		c.expectRefusal(c.topics().Create(c.ctx, "x1", topic.Config{Partitions: 1, ReplicationFactor: 1}), partition.ErrInvalid, "log.records=true needs feature level 10")
-		c.must(c.topics().Create(c.ctx, "orders", topic.Config{Partitions: 1, ReplicationFactor: 1}))
 	})
 }
 

@@ -1,8 +1,6 @@
 package checkpoint
 
 import (
-	"errors"
-	"fmt"
 	"io"
 
 	"github.com/hupe1980/rivven-cluster/actors"
@@ -34,70 +32,6 @@ func OpenSnapshot(files Snapshots, ref *logbase.SnapshotRef) (*logbase.SnapshotR
 	}
 	defer p.end()
 	return p.writeTemp()
-}
-
-// KeepSnapshot is OpenSnapshot for a caller that opens the snapshots of many groups, and later reads
-// one after the other. It reads a checkpoint once for the reference, and keeps it pinned. The temporary
-// file is written only when the data is first read.
-func KeepSnapshot(files Snapshots, ref *logbase.SnapshotRef) (*logbase.SnapshotRef, io.ReadCloser, error) {
-	s := Of(files)
-	if s == nil || !ref.IsCheckpoint() {
-		return OpenSnapshot(files, ref)
-	}
-	p, err := s.pin(ref, true)
-	if err != nil {
-		return nil, nil, err
-	}
-	exported, err := p.writeSnapshot(io.Discard)
-	if err != nil {
-		p.end()
-		return nil, nil, err
-	}
-	return exported, &keptSnapshot{pin: p, ref: exported}, nil
-}
-
-// keptSnapshot has a pin until it is read, and then a file.
-type keptSnapshot struct {
-	ref  *logbase.SnapshotRef
-	pin  *pin
-	file Temp
-}
-
-func (k *keptSnapshot) open() error {
-	if k.file != nil {
-		return nil
-	}
-	written, file, err := k.pin.writeTemp()
-	if err != nil {
-		return err
-	}
-	if written.Size != k.ref.Size || written.Checksum != k.ref.Checksum {
-		return errors.Join(fmt.Errorf("the checkpoint of group %q has changed while it was kept", k.ref.Group), file.Close())
-	}
-	k.file = file
-	k.pin.end()
-	return nil
-}
-
-func (k *keptSnapshot) Read(p []byte) (int, error) {
-	if err := k.open(); err != nil {
-		return 0, err
-	}
-	return k.file.Read(p)
-}
-
-func (k *keptSnapshot) Seek(offset int64, whence int) (int64, error) {
-	if err := k.open(); err != nil {
-		return 0, err
-	}
-	return k.file.Seek(offset, whence)
-}
-
-func (k *keptSnapshot) Close() error {
-	if k.pin.end(); k.file == nil {
-		return nil
-	}
-	return k.file.Close()
 }
 
 // Verify reads all that OpenSnapshot would, and returns the reference of what it has read.

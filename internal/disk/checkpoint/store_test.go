@@ -160,10 +160,34 @@ func (g *group) snapshot() []byte {
 	return all
 }
 
+// keep pins the group's checkpoint as a backup does, which writes the snapshot only when that is first read.
 func (g *group) keep() io.ReadCloser {
-	_, data, err := checkpoint.KeepSnapshot(files{g.node}, &g.ref)
+	pinned, err := checkpoint.Pin(files{g.node}, &g.ref)
 	check(g.node.t, err)
-	return data
+	return &keptSnapshot{pinned: pinned}
+}
+
+type keptSnapshot struct {
+	pinned *checkpoint.Pinned
+	file   checkpoint.Temp
+}
+
+func (k *keptSnapshot) Read(p []byte) (_ int, err error) {
+	if k.file == nil {
+		if _, k.file, err = k.pinned.WriteTemp(*k.pinned.Checkpoint().Ref, k.pinned.Snapshot()); err != nil {
+			return 0, err
+		}
+		k.pinned.Close()
+	}
+	return k.file.Read(p)
+}
+
+func (k *keptSnapshot) Close() error {
+	k.pinned.Close()
+	if k.file == nil {
+		return nil
+	}
+	return k.file.Close()
 }
 
 func readAll(data io.ReadCloser) ([]byte, error) {

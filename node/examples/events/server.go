@@ -64,11 +64,7 @@ func (s server) open(ctx context.Context, r request) (a answer, err error) {
 }
 
 func (s server) create(ctx context.Context, name string) error {
-	err := s.topics.Ensure(ctx, name, topic.Config{Partitions: 1, Settings: &topic.Settings{"log.compression": "s2"}})
-	if errors.Is(err, partition.ErrInvalid) { // during an upgrade, some nodes don't know the setting yet
-		return s.topics.Ensure(ctx, name, topic.Config{Partitions: 1})
-	}
-	return err
+	return s.topics.Ensure(ctx, name, topic.Config{Partitions: 1, Settings: &topic.Settings{"log.compression": "s2"}})
 }
 
 // append stores each line as an event, unless the log already has this writer's batch with this sequence.

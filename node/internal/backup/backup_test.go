@@ -198,7 +198,6 @@ func TestBackupHasTheGroupsOfAnAppOnOtherNodes(t *testing.T) {
 	})
 }
 
-// Nodes of earlier versions don't run the actor.
 func TestBackupBesideNodesThatCannotSend(t *testing.T) {
 	play(t, 3, 2, func(w *testkit.World) {
 		lost := groupsOn(w, 2, 3)

@@ -14,7 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
-// From featurelevel.ShortHolds on, nothing is copied under a hold. The holds end as soon as all have begun, and
+// Nothing is copied under a hold. The holds end as soon as all have begun, and
 // the copy of a partition is its state at the last log index under its hold. A backup rebuilds that
 // state on a replica (rebuild.go), and a restore point has the log up to it (attempt.go).
 
@@ -23,7 +23,6 @@ var errKindsChanged = errors.New("the kinds changed while messages were held")
 // noteIndexes holds the groups of the cut, and sets the index and the digest of their probes. The cut
 // counts only if no group has failed and there is no error.
 func (c *collector) noteIndexes(ctx actor.Context, then func(failed []*group, err error)) {
-	c.cut.short = true
 	c.holdAll(ctx, c.cut.groups, durable.HoldBegin, func(failed []*group) {
 		if len(failed) > 0 {
 			then(failed, nil)

@@ -85,6 +85,6 @@ func missingError(missing []*group, of int) error {
 		fmt.Fprintf(&rest, " and %d more", len(missing)-namesMax)
 	}
 	return fmt.Errorf("%d of %d groups can't be read:\n  group %s: %w%s\n"+
-		"start or upgrade their nodes, or see \"rivven-node repair plan\"; \"backup save --partial\" saves the others",
+		"start their nodes, or see \"rivven-node repair plan\"; \"backup save --partial\" saves the others",
 		len(missing), of, missing[0].name, missing[0].err, rest.String())
 }

@@ -45,7 +45,7 @@ type note struct {
 	// Error says why there is no newer point, or why the last sweep has failed.
 	Error string `json:"error,omitempty"`
 
-	// A node of feature level 4 drops the following fields. The next attempt and check fill them in again.
+	// The oldest notes lack the following fields. The next attempt and check fill them in.
 
 	Policy policy.Settings `json:"policy,omitzero"`
 	// Encrypted says that the latest attempt encrypts. A restored cluster inherits it.
@@ -57,10 +57,8 @@ type note struct {
 	Losses losses `json:"losses,omitzero"`
 	Checks checks `json:"checks,omitzero"`
 
-	// Wiped needs feature level 7.
-	Wiped wiped `json:"wiped,omitzero"`
-	// Logs needs feature level 10.
-	Logs logsNote `json:"logs,omitzero"`
+	Wiped wiped    `json:"wiped,omitzero"`
+	Logs  logsNote `json:"logs,omitzero"`
 }
 
 func (n *note) encryption() policy.Encryption {

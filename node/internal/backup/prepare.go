@@ -80,8 +80,6 @@ func (c *collector) loadMetadata(ctx actor.Context, d *download, data []byte, th
 	c.fetch(ctx, d, func(chunk []byte, err error) {
 		data = append(data, chunk...)
 		switch {
-		case errors.Is(err, errNotRunning):
-			then(fmt.Errorf("%w, or it runs a version that can't send its groups to another node", err))
 		case err != nil:
 			then(err)
 		case d.ref.Size > metadataBytesMax:

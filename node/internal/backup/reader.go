@@ -101,12 +101,8 @@ func (r *reader) open(m *ReadChunk) (err error) {
 			return err
 		}
 	}
-	open := checkpoint.OpenSnapshot
-	if m.GetCut() != 0 { // a cut opens all partitions before it reads the first
-		open = checkpoint.KeepSnapshot
-	}
 	if ref.Size > 0 {
-		if ref, r.file, err = open(r.store.Files, ref); err != nil {
+		if ref, r.file, err = checkpoint.OpenSnapshot(r.store.Files, ref); err != nil {
 			return err
 		}
 	}

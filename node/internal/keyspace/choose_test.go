@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -85,7 +86,7 @@ func TestNextSplitsLeaveLostPartitions(t *testing.T) {
 	before := index
 	wanted := []Wanted{{"cart", Range{0, 2}}, {"cart", Range{1, 4}}, {"cart", Range{3, 8}}, {"cart", Range{7, 8}}}
 	for batch := NextSplits(state, wanted, index+1, on); batch != nil; batch = NextSplits(state, wanted, index+1, on) {
-		if level, _ := metadata.CommandLevel(batch); level > metadata.LevelSplits {
+		if level, _ := metadata.CommandLevel(batch); level > featurelevel.Floor {
 			t.Fatalf("the batch needs feature level %d", level)
 		}
 		apply(&metadata.Noop{}, batch)

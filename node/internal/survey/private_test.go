@@ -5,19 +5,15 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
-func TestProblemsOfOlderNodesArePrivateAsAWhole(t *testing.T) {
+func TestOnlyReadersOfAKindSeeThePrivatePartsOfItsProblems(t *testing.T) {
 	group := partition.Group{Kind: "cart", KindID: 1}.Name()
 	v := newView(1, Local{Joined: true})
-	old := v.addNode(2)
-	old.member = &membership.Member{Tags: map[string]string{ringactor.TagFeatureLevel: "3"}}
-	old.problems = []*Problem{
-		{Cause: "handler_blocked", Group: group, Message: `the handler doesn't return for key "s3cret"`},
-		{Cause: "reminders_failing", Group: group, Message: `the handler has failed on 1 reminders, last for key "s3cret"`},
+	v.addNode(2).problems = []*Problem{
+		{Cause: "handler_blocked", Group: group, Message: "the handler doesn't return", Private: `key "s3cret"`},
+		{Cause: "reminders_failing", Group: group, Message: "the handler has failed on 1 reminders", Private: `key "s3cret"`},
 		{Cause: "disk_full", Message: "too much"},
 	}
 	for kind, want := range map[string]int{"cart": 2, "order": 0} {

@@ -57,7 +57,7 @@ type node struct {
 	clockError  time.Duration
 
 	reported    bool   // all its replicas were asked
-	generation  uint64 // of the process that has reported; 0 if it is too old to say
+	generation  uint64 // of the process that has reported
 	tokens      uint64 // their fingerprint, or 0
 	stopping    bool
 	copying     bool // it sends a snapshot

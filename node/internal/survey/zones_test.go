@@ -13,7 +13,7 @@ import (
 func viewInZones(zones string) *View {
 	v := healthyView(2)
 	for i, zone := range strings.Split(zones, ",") {
-		v.nodes[i].record.Zone, v.nodes[i].record.FeatureLevel = zone, featurelevel.LeaderZones
+		v.nodes[i].record.Zone, v.nodes[i].record.FeatureLevel = zone, featurelevel.Latest
 	}
 	return v
 }
@@ -66,7 +66,6 @@ func TestZoneNotes(t *testing.T) {
 		"no such topic":      {"a,b,c", changes{prefer(onlyTopic, "a")}, "doesn't exist: topic t"},
 		"no replica there":   {"a,b,c", changes{topic(false, 1, 2), prefer(onlyTopic, "c")}, "lacks a voting replica of at least one"},
 		"the zone drains":    {"a,b,c", changes{prefer(all, "c"), func(v *View) { v.node(3).record.Drain = true }}, "drain or have the weight 0"},
-		"an older node":      {"a,b,c", changes{prefer(all, "a"), func(v *View) { v.node(3).record.FeatureLevel = 5 }}, "an older version"},
 	} {
 		v := viewInZones(c.zones)
 		v.leaderZones = map[string]string{}

@@ -14,7 +14,7 @@ type note struct {
 	Cluster string `json:"cluster"`
 	// Pending is the time of the oldest erasure that no round covers, or 0.
 	Pending int64 `json:"pending,omitempty"`
-	// PendingIn has the partitions with those erasures. Like all scopes, it needs feature level 7.
+	// PendingIn has the partitions with those erasures.
 	PendingIn wiping.Scope `json:"pending_in,omitempty"`
 	// Round counts the rounds that have begun.
 	Round uint64 `json:"round,omitempty"`

@@ -57,7 +57,7 @@ func TestRoundEndsAfterAPassWithoutWork(t *testing.T) {
 	}
 	register := func(id uint64) {
 		must(cluster.Propose(ctx, &metadata.RegisterNode{Node: &metadata.Node{
-			NodeId: id, Replica: id, Address: fmt.Sprintf("node%d:9093", id), Weight: 1, Generation: 1, FeatureLevel: featurelevel.Wipes,
+			NodeId: id, Replica: id, Address: fmt.Sprintf("node%d:9093", id), Weight: 1, Generation: 1, FeatureLevel: featurelevel.Latest,
 		}}))
 	}
 	// finish reports the end of the present pass for a node, and lets the leader take all steps that it can.

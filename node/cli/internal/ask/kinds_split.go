@@ -36,7 +36,7 @@ their keys stay where they are. A split that has finished can't be undone.`,
 		return a.Print(kind, func(b *bytes.Buffer) {
 			fmt.Fprintf(b, "kind %s has %s to go\n", kind.Name, plural.Of(kind.Splitting, "split"))
 			if split.Stop && kind.Splitting > 0 {
-				b.WriteString("They are cancelled as soon as their partitions answer. While a node is below feature level 4, they finish instead.\n")
+				b.WriteString("They are cancelled as soon as their partitions answer.\n")
 			}
 			if split.Stop && kind.AutoSplit {
 				fmt.Fprintf(b, "It splits again %s, unless you run \"kinds update %s --auto-split=false\".\n", whenItSplits(true), kind.Name)

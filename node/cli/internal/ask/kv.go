@@ -147,14 +147,14 @@ and the cluster's id, and "kv watch --after --cluster" continues from them.`,
 	return c
 }
 
-// listKeys returns all keys. The pages of a stale list, and those of a node of an older version, may
-// be of different revisions. The list then has that of the first.
+// listKeys returns all keys. The pages of a stale list may be of different revisions.
+// The list then has that of the first.
 func listKeys(ctx context.Context, c *client.Client, options client.ListOptions) (*client.ConfigList, error) {
 	all, err := c.ListConfig(ctx, options)
 	if err != nil {
 		return nil, err
 	}
-	if all.More && all.Revision != 0 && !options.Stale {
+	if all.More && !options.Stale {
 		entries, revision, err := c.Coordination().List(ctx, options.Prefix)
 		all.Entries, all.Revision, all.More = all.Entries[:0], revision, false
 		for _, e := range entries {

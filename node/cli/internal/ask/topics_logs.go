@@ -231,7 +231,7 @@ func (a topicCommands) trimPartitions(ctx context.Context, c *client.Client, arg
 	for i, partition := range partitions {
 		result, err := c.TrimLog(ctx, args[0], partition, trim)
 		if err != nil && trim.DryRun {
-			return failedDryRun(err)
+			return err
 		}
 		if err != nil {
 			return partlyDone(i, len(partitions), err)
@@ -246,14 +246,6 @@ func (a topicCommands) trimPartitions(ctx context.Context, c *client.Client, arg
 			b.WriteString("this was a dry run, so nothing was removed\n")
 		}
 	})
-}
-
-// failedDryRun explains the answer of an older node, which refuses a request with a field that it doesn't know.
-func failedDryRun(err error) error {
-	if errors.Is(err, client.CodeInvalid) && strings.Contains(err.Error(), "dry_run") {
-		return fmt.Errorf("nothing was removed, but --dry-run needs a node with a newer version: %w", err)
-	}
-	return err
 }
 
 func (a topicCommands) acceptLoss(o *command.Connection) *cobra.Command {

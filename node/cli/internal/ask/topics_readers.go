@@ -147,7 +147,7 @@ func checkTrim(ctx context.Context, c *client.Client, topic string, partitions [
 	for i := 0; i < len(partitions) && len(r.known) > 0 && !r.hasDoubts; i++ {
 		result, err := c.TrimLog(ctx, topic, partitions[i], trim)
 		if err != nil {
-			return failedDryRun(err)
+			return err
 		}
 		results = append(results, result)
 	}

@@ -125,7 +125,7 @@ func (k *kindCheck) checkIndexes(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	k.checkExpiry(stored.ExpireAfterMs) // nodes of 0.5 report it only here
+	k.checkExpiry(stored.ExpireAfterMs)
 	indexes := slices.DeleteFunc(stored.Indexes, func(x client.Index) bool { return x.State == client.IndexRemoving })
 	for _, name := range slices.Sorted(maps.Keys(k.next.Indexes)) {
 		switch version := k.next.Indexes[name]; {

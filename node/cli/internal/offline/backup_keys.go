@@ -2,7 +2,6 @@ package offline
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/hupe1980/rivven-cluster/internal/backups/packing"
@@ -13,11 +12,6 @@ import (
 // clusterRecipients returns the keys for which a cluster encrypts its backups. There are none only if it doesn't encrypt.
 func clusterRecipients(ctx context.Context, c *client.Client) (packing.Recipients, error) {
 	keys, err := c.BackupKeys(ctx)
-	if errors.Is(err, client.CodeNotFound) { // a node that isn't upgraded yet only says whether there are keys
-		var status *client.Status
-		status, err = c.StatusSummary(ctx)
-		keys = &client.BackupKeys{Encrypted: err == nil && status.Backup != nil && status.Backup.Encrypted}
-	}
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("find out whether the cluster encrypts its backups: %w", err)

@@ -68,7 +68,7 @@ func (r *replica) Receive(ctx actor.Context) {
 			r.Fail(err)
 		}
 	case *Poll:
-		if m.Epoch == 0 || r.following != nil && m.Epoch == r.following.Epoch { // a leader of 0.6 sends none
+		if r.following != nil && m.Epoch == r.following.Epoch {
 			r.answerPoll(ctx, m.Round)
 		}
 	case *Fetched:

@@ -20,8 +20,7 @@ var errReassignment = errcode.Refuse(kerr.InvalidReplicaAssignment,
 // Kafka moves a partition's replicas to the given brokers. Tools also change a topic's replication factor that way.
 //
 // We always refuse, because the cluster places replicas itself. The request is still offered, because Terraform's provider
-// deletes the topic and creates it again unless a broker offers both this and ListPartitionReassignments. So both are
-// offered even while some nodes are too old to serve them: a request that fails is better than a deletion.
+// deletes the topic and creates it again unless a broker offers both this and ListPartitionReassignments.
 func (h *Handlers) AlterReassignments(c *wire.Call, r *kmsg.AlterPartitionAssignmentsRequest, out *kmsg.AlterPartitionAssignmentsResponse) {
 	err := errReassignment
 	if c.Principal.Role == "" {

@@ -34,7 +34,7 @@ func (h *Handlers) JoinGroup(c *wire.Call, r *kmsg.JoinGroupRequest, out *kmsg.J
 		Member: r.MemberID, Instance: orEmpty(r.InstanceID), Client: c.ClientID, Host: "/" + c.Host(), ProtocolType: r.ProtocolType,
 		Session:           time.Duration(r.SessionTimeoutMillis) * time.Millisecond,
 		Rebalance:         time.Duration(r.RebalanceTimeoutMillis) * time.Millisecond,
-		Cluster:           h.clusterForGroups(),
+		Cluster:           h.ClusterID(),
 		KnownLoss:         h.Topics.LastLoss(),
 		WantsInvitation:   r.Version >= 4,
 		CanSkipAssignment: r.Version >= 9,

@@ -4,10 +4,8 @@ import (
 	"math"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/node/kafka/internal/meters"
 )
 
 // A Route serves one request of the protocol in a range of versions.
@@ -45,19 +43,6 @@ type Handler struct {
 //go:noinline
 func Decoded[In kmsg.Request, Out kmsg.Response](handle func(*Call, In, Out)) Handler {
 	return Handler{handle: func(c *Call, in kmsg.Request, out kmsg.Response) { handle(c, in.(In), out.(Out)) }}
-}
-
-// If returns a decoded handler that serves requests only while a condition holds. Otherwise it ends their connections, as a node
-// does that doesn't know them.
-func (h Handler) If(isOffered func() bool) Handler {
-	return Handler{handle: func(c *Call, in kmsg.Request, out kmsg.Response) {
-		if isOffered() {
-			h.handle(c, in, out)
-			return
-		}
-		c.server.Meters.Refused(meters.Unsupported, zap.String("remote", c.Remote()), zap.String("request", c.route.Key.Name()))
-		c.CloseConnection()
-	}}
 }
 
 // A StreamReader reads the body of a request from the connection itself. It returns the function that waits for the

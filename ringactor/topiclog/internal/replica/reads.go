@@ -79,9 +79,6 @@ type reader struct {
 // Before orders the parked readers.
 func (r *reader) Before(other *reader) bool { return r.waitUntil < other.waitUntil }
 
-// isOld reports whether the reader's node is below feature level 8.
-func (r *reader) isOld() bool { return r.request != nil && r.request.WaitMs == nil }
-
 func (rs *reads) admit(ctx actor.Context, m *logpb.Request) {
 	if len(rs.queued)+rs.parked.Len() >= maxReaders {
 		ctx.Respond(rs.r.node.busy("too many readers are waiting"))
@@ -99,9 +96,6 @@ func (rs *reads) admit(ctx actor.Context, m *logpb.Request) {
 			isChecked: read.GetHigh() != nil, hasCopy: read.GetHasCopy(), canGrow: read.GetCanGrow(), keepsKafka: read.GetKeepsKafka(), isRemote: m.Node != 0,
 		},
 		waitUntil: now + min(time.Duration(read.GetWaitMs())*time.Millisecond, logpb.LongPark),
-	}
-	if r.isOld() {
-		r.waitUntil = now + logpb.MaxPark
 	}
 	if r.Ticket != 0 {
 		if rs.tickets == nil {
@@ -170,7 +164,7 @@ func (rs *reads) place(ctx actor.Context, r *reader) {
 		rs.finish(ctx, r, answer)
 	case r.request.GetWaitMs() == 0 && r.takesHint:
 		rs.finish(ctx, r, rs.bounds(r))
-	case r.request.GetWaitMs() == 0 && !r.isOld():
+	case r.request.GetWaitMs() == 0:
 		rs.finishConfirmed(ctx, l, r, rs.bounds(r))
 	default:
 		r.fromStart = false
@@ -292,8 +286,6 @@ func (rs *reads) onDamage(ctx actor.Context, r *reader, gap *logpb.Gap) {
 		rs.place(ctx, r)
 	case gap.Accepted:
 		rs.finishConfirmed(ctx, l, r, l.lost(next, "the next %d of its events were damaged in all copies, and their loss was accepted", to-max(from, r.from.Offset)))
-	case r.isOld():
-		rs.finish(ctx, r, damagedAt(from))
 	default:
 		answer := l.answer()
 		answer.At, answer.Gap = logpb.MarkOf(next), &logpb.Gap{From: gap.From, To: gap.To}
@@ -354,8 +346,6 @@ func (rs *reads) wake(ctx actor.Context, passed []*logpb.Batch, high uint64) {
 				rs.finish(ctx, r, rs.bounds(r))
 			case len(page) == 0, isLarge && r.hasCopy:
 				rs.place(ctx, r)
-			case isLarge && r.isOld(): // it doesn't say when it leaves, so it has to ask again
-				rs.finish(ctx, r, rs.bounds(r))
 			default:
 				same = append(same, r)
 			}

@@ -104,11 +104,10 @@ func (s *story) do(words []string) {
 	ways := []Way{{Node: 2}}
 	switch words[0] {
 	case "#":
-	case "new": // [old-peer]
+	case "new":
 		s.senders = nil
 		for i := range s.ends {
 			s.ends[i] = end{Scheduler: New[*sender]()}
-			s.ends[i].Interleaves = len(words) == 1
 		}
 	case "link": // MBIT ROUND-TRIP
 		s.rate, s.delay = Rate(number(1)*1e6/8), ms(2)/2
