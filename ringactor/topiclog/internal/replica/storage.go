@@ -20,8 +20,6 @@ import (
 type packedLog interface {
 	storage.Log
 	storage.Expirer
-	AllowVersion2()
-	KeepLandmarks()
 	UseJournal(owner segments.JournalOwner)
 	Settle(ctx context.Context, safe uint64) (segments.Status, error)
 	AppendPacked(ctx context.Context, batches []*logpb.Batch) error
@@ -113,13 +111,9 @@ func (l ownLog) Read(ctx context.Context, offset uint64, maxBytes int) ([]storag
 	return batches, err
 }
 
-func (ownLog) AllowVersion2() {}
-
 func (ownLog) SkipOlder(_ context.Context, from uint64, _ int64) (next, peak uint64, _ error) {
 	return from, 0, nil
 }
-
-func (ownLog) KeepLandmarks() {}
 
 func (ownLog) UseJournal(segments.JournalOwner) {}
 

@@ -22,16 +22,9 @@ type Log interface {
 	storage.Log
 	storage.Expirer
 
-	// Attach connects the log to the node's judgement of its disk, and returns that.
+	// Attach connects the log to the node's judgement of its disk, and returns that. From then on TruncateStart may leave
+	// a few trimmed batches in the files, which saves most of its syncs. The caller has to remove them in time.
 	Attach(system *actor.ActorSystem) *room.Disk
-	// AllowVersion2 lets the log use the second version of the format from its next change on.
-	AllowVersion2()
-	// AllowKafka lets a log with records take the format for Kafka's batches, and note its records' times.
-	AllowKafka()
-	// KeepLandmarks lets the log store where its epochs have ended.
-	KeepLandmarks()
-	// AllowLingering lets TruncateStart leave a few trimmed batches in the files, which saves most of its syncs.
-	AllowLingering()
 	// RemoveLingering removes those batches.
 	RemoveLingering(ctx context.Context) error
 	// UseJournal lets Sync use the journal of the log's folder. After a call with nil, Settle ends the log's reliance on it.
@@ -148,12 +141,6 @@ func (l *log) Attach(system *actor.ActorSystem) *room.Disk {
 	return l.room
 }
 
-// AllowVersion2 implements [Log].
-func (l *log) AllowVersion2() { l.mayUpgrade = true }
-
-// AllowKafka implements [Log].
-func (l *log) AllowKafka() { l.mayHoldKafka = true }
-
 // Settle implements [Log].
 func (l *log) Settle(ctx context.Context, safe uint64) (status Status, _ error) {
 	err := l.change(ctx, func() error {
@@ -198,10 +185,8 @@ func (l *log) Settle(ctx context.Context, safe uint64) (status Status, _ error) 
 
 // tryUpgrade reports whether the log has version 2 afterwards. It is for what the log can also do without.
 func (l *log) tryUpgrade(ctx context.Context) (bool, error) {
-	if l.mayUpgrade {
-		if err := l.upgrade(ctx); err != nil && !errors.Is(err, ErrFull) {
-			return false, err
-		}
+	if err := l.upgrade(ctx, false); err != nil && !errors.Is(err, ErrFull) {
+		return false, err
 	}
 	return l.state.isVersion2(), nil
 }

@@ -2,7 +2,6 @@ package segments
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"io/fs"
 	"os"
@@ -31,25 +30,11 @@ func TestCrashAtEveryCall(t *testing.T) {
 	}
 }
 
-// upgrading is a storage whose logs use the second version, as they do at feature level 8.
-type upgrading struct{ storage.Storage }
-
-func (s upgrading) Open(ctx context.Context, host topic.Host, key topic.Key, newID topic.ID) (storage.Log, error) {
-	l, err := s.Storage.Open(ctx, host, key, newID)
-	if err == nil {
-		l.(Log).AllowVersion2()
-	}
-	return l, err
-}
-
 func checkWithCrashes(t *testing.T, l loss, seed uint64) {
 	disks := []*testDisk{nil, newTestDisk(l, seed), newTestDisk(l, seed)}
 	s := OnDisk(func(h topic.Host) storage.Disk { return disks[h.Node] })
 	if seed%2 == 1 { // as in real files when the process ends before a seal is due
 		s.(*store).later = func(func()) {}
-	}
-	if seed%4 == 1 || seed%4 == 2 {
-		s = upgrading{s}
 	}
 	err := storagetest.Check(t.Context(), storagetest.Target{
 		Storage: s, Seed: seed,

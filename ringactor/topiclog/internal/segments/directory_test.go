@@ -134,7 +134,6 @@ func TestStopDuringAWriteLeavesNoJournal(t *testing.T) {
 		s := InDirectory("events").(*store)
 		s.journal.minConcurrent = 1
 		l := openAt(t, s, host, 0, 1)
-		l.AllowVersion2()
 		l.UseJournal(new(tally))
 		fill(t, l, 5, 1, 20)
 		journal := filepath.Join(host.DataDir, "events", journalName)
@@ -171,7 +170,6 @@ func TestLinksToOneDirectoryShareItsJournal(t *testing.T) {
 		s := InDirectory(name).(*store)
 		s.journal.minConcurrent = 1
 		l := openAt(t, s, host, uint32(i), topic.ID(i+1))
-		l.AllowVersion2()
 		l.UseJournal(new(tally))
 		fill(t, l, 5, 1, 20)
 		logs = append(logs, l)
@@ -217,7 +215,7 @@ func TestRetentionWorksOnAFullDisk(t *testing.T) {
 		}
 	}
 	names, err := l.files.list(t.Context())
-	if size, _ := l.files.size(t.Context(), testHead); err != nil || len(names) != 1 || size != headSize {
+	if size, _ := l.files.size(t.Context(), testHead); err != nil || len(names) != 2 || size != headSize {
 		t.Errorf("the log has the files %v, and its head %d bytes; error %v", names, size, err)
 	}
 }

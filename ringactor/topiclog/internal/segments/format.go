@@ -96,8 +96,8 @@ type state struct {
 	memo extent
 	// journaled means that the last segment may lack synced frames until the journal has been replayed.
 	journaled bool
-	// isVersion3 gives a journaled state a magic that older releases refuse. Version 0.8 would overlook the flag, and
-	// take the log for whole without its last events. It has the same fields as version 2.
+	// isVersion3 gives a journaled state a magic of its own, with the fields of version 2. Only release 0.9 has stored
+	// such a state without it.
 	isVersion3 bool
 	// trimmed is zero unless the log was trimmed beyond start, and the frames in between still linger in the files.
 	// Such a state has version 4.
@@ -282,25 +282,17 @@ func headerSum(header []byte, pos int64) uint32 {
 	return crc32.Update(uint32(pos)^uint32(pos>>32), castagnoli, header[:frameHeaderSize-4])
 }
 
-// appendFrame encodes a batch that will be stored at pos. A plain batch has the same size in both versions.
+// appendFrame encodes a batch that will be stored at pos.
 func (s *state) appendFrame(data []byte, b *logpb.Batch, pos int64, run, unsynced uint32) []byte {
 	at, how := len(data), asSent
-	data = append(data, make([]byte, frameHeaderSize)...)
 	switch {
 	case b.Compressed:
-		data, how = append(data, b.Events...), compressed
-	case s.isVersion2():
-		data = append(data, b.Events...)
-	default:
-		plain, _ := b.Unpack() // checkBatches has done so
-		for _, event := range plain.Events {
-			data = binary.AppendUvarint(data, uint64(len(event)))
-		}
-		for _, event := range plain.Events {
-			data = append(data, event...)
-		}
+		how = compressed
+	case !s.isVersion2(): // a log is upgraded before it gets events, so this body is empty
 		how = lengthsFirst
 	}
+	data = append(data, make([]byte, frameHeaderSize)...)
+	data = append(data, b.Events...)
 	header, body := data[at:at+frameHeaderSize], data[at+frameHeaderSize:]
 	le.PutUint64(header, s.salt)
 	le.PutUint64(header[8:], b.Epoch)

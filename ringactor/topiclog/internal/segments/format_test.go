@@ -5,7 +5,6 @@ import (
 	"errors"
 	"flag"
 	"hash/crc32"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -23,21 +22,6 @@ var record = flag.Bool("record", false, "write the golden data of the present fo
 
 var goldenKeys = []topic.Key{{Topic: "Aux", TopicID: strings.Repeat("cd", 16)}, testKey}
 
-// goldenDisk has a log of one file with an unusual batch, and one whose start has moved and whose end is torn.
-func goldenDisk(t testing.TB) *testDisk {
-	d := newTestDisk(lost, 0)
-	small, err := d.storage().Open(t.Context(), topic.Host{}, goldenKeys[0], 11)
-	must(t, err)
-	must(t, errors.Join(small.Reset(t.Context(), goldenStart), small.Append(t.Context(), goldenBatches), small.Sync(t.Context())))
-	l := open(t, d.storage(), 12)
-	fill(t, l, 6, 5, 300)
-	start := batchAt(12, 0)
-	must(t, errors.Join(l.TruncateStart(t.Context(), start.End()), l.Append(t.Context(), []storage.Batch{batchAt(30, 300)})))
-	last := d.files[l.active().name].visible
-	d.put(l.active().name, last[:len(last)-7])
-	return d
-}
-
 var (
 	goldenStart   = topic.Position{Epoch: 1 << 40, Offset: 1 << 33}
 	goldenBatches = []storage.Batch{
@@ -46,14 +30,9 @@ var (
 	}
 )
 
+// The data has a log of one file with an unusual batch, and one whose start has moved and whose end is torn.
 func TestGoldenDataOpens(t *testing.T) {
 	golden := filepath.Join("testdata", "RVTLOG01")
-	if _, err := os.Stat(filepath.Join("testdata", headMagic)); *record && err != nil {
-		for name, f := range goldenDisk(t).files {
-			name = filepath.Join("testdata", headMagic, name)
-			must(t, errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, f.visible, 0o644)))
-		}
-	}
 	host, s := topic.Host{Node: 1, DataDir: t.TempDir()}, InDirectory("events")
 	must(t, os.CopyFS(filepath.Join(host.DataDir, "events"), os.DirFS(golden)))
 	if keys, err := s.List(t.Context(), host); err != nil || !reflect.DeepEqual(keys, goldenKeys) {
@@ -78,12 +57,27 @@ func TestGoldenDataOpens(t *testing.T) {
 	}
 }
 
-func TestPresentFormatIsTheGoldenOne(t *testing.T) {
-	for name, f := range goldenDisk(t).files {
-		if want, err := fs.ReadFile(os.DirFS("testdata"), headMagic+"/"+name); err != nil || string(want) != string(f.visible) {
-			t.Errorf("%s differs, so the format needs a new version; error %v", name, err)
+// fillVersion1 is fill as release 0.7 did it. A batch with one event has the same body in both versions.
+func fillVersion1(t testing.TB, l *log, groups, perGroup, size int) {
+	t.Helper()
+	for range groups {
+		var batches []*logpb.Batch
+		for _, end := l.Bounds(); len(batches) < perGroup; end.Offset++ {
+			batches = append(batches, logpb.Pack(new(batchAt(end.Offset, size))))
 		}
+		must(t, l.change(t.Context(), func() error { return l.writeAll(t.Context(), batches) }))
+		must(t, l.Sync(t.Context()))
 	}
+}
+
+// withoutLandmarks returns a file as it was before slots had landmarks. Those have golden data of their own.
+func withoutLandmarks(file []byte) []byte {
+	file = bytes.Clone(file)
+	slot := file[:min(slotSize, len(file))]
+	if at := bytes.Index(slot, []byte(landmarksMagic)); at >= 0 {
+		clear(slot[at:])
+	}
+	return file
 }
 
 // goldenDisk2 has a log that began in version 1. Its start has moved, and it has plain and compressed batches, a gap
@@ -91,8 +85,7 @@ func TestPresentFormatIsTheGoldenOne(t *testing.T) {
 func goldenDisk2(t testing.TB) *testDisk {
 	d, ctx := newTestDisk(lost, 0), t.Context()
 	l := open(t, d.storage(), 12)
-	fill(t, l, 1, 10, 300)
-	l.AllowVersion2()
+	fillVersion1(t, l, 1, 10, 300)
 	fill(t, l, 1, 5, 300)
 	afterGap := logpb.Pack(new(batchAt(18, 300)))
 	afterGap.Skip = 3 * int64(FrameSize(afterGap))
@@ -113,7 +106,7 @@ func TestGoldenDataOfVersion2Opens(t *testing.T) {
 		if name = filepath.Join(golden, name); *record && missing != nil {
 			must(t, errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, f.visible, 0o644)))
 		}
-		if want, err := os.ReadFile(name); err != nil || !bytes.Equal(want, f.visible) {
+		if want, err := os.ReadFile(name); err != nil || !bytes.Equal(withoutLandmarks(want), withoutLandmarks(f.visible)) {
 			t.Errorf("%s differs, so the format needs a new version; error %v", name, err)
 		}
 	}

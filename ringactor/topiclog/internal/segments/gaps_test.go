@@ -82,9 +82,9 @@ func TestDamageToAnyByteIsFound(t *testing.T) {
 	source := open(t, whole.storage(), 1)
 	source.store.segmentBytes = 300
 	fill(t, source, 5, 2, 20)
-	must(t, whole.Sync(t.Context(), testHead))
-	if len(whole.files) != 3 {
-		t.Fatalf("the log has the files %v, want three", whole.names())
+	must(t, whole.Sync(t.Context(), source.stateName()))
+	if len(whole.files) != 4 {
+		t.Fatalf("the log has the files %v, want three segments and its state", whole.names())
 	}
 	for number, s := range source.segments {
 		for at := range whole.files[s.name].visible {
@@ -112,7 +112,6 @@ func TestDamageToAnyByteIsFound(t *testing.T) {
 func TestLostFilesAreDamage(t *testing.T) {
 	whole := newTestDisk(lost, 0)
 	source := open(t, whole.storage(), 1)
-	source.AllowVersion2()
 	fill(t, source, 10, 1, 1000) // four in each segment
 	earlier := whole.clone()
 	fill(t, source, 10, 1, 1000)
@@ -172,9 +171,10 @@ func TestLostFilesAreDamage(t *testing.T) {
 	})
 }
 
+// In version 1, both slots lie in that sector.
 func TestSmallLogOutlivesItsFirstSector(t *testing.T) {
 	d := newTestDisk(lost, 0)
-	fill(t, open(t, realSizes(d), 1), 10, 1, 1000)
+	fillVersion1(t, open(t, realSizes(d), 1), 10, 1, 1000)
 	clear(d.files[testHead].visible[:blockSize])
 	if l := open(t, realSizes(d), 2); l.ID() != 2 || intactRanges(t, l) != "3-10" {
 		t.Errorf("id %d has %s", l.ID(), intactRanges(t, l))
@@ -200,9 +200,9 @@ func TestFullDiskLeavesTheLogOpen(t *testing.T) {
 	for count := 2; count < 10; count++ { // it is full at an upgrade, within a segment and at a new one
 		d := newTestDisk(lost, 0)
 		l := open(t, d.storage(), 1)
-		l.mayUpgrade = count > 2
-		fill(t, l, count, 1, 1000)
-		l.mayUpgrade, d.isFull = true, true
+		fillVersion1(t, l, 2, 1, 1000)
+		fill(t, l, count-2, 1, 1000)
+		d.isFull = true
 		if err := l.Append(t.Context(), []storage.Batch{batchAt(uint64(count), 1000)}); !errors.Is(err, ErrFull) {
 			t.Fatalf("after %d batches: %v", count, err)
 		}
@@ -282,11 +282,11 @@ func TestCopiesMendEachOther(t *testing.T) {
 			intact := map[topic.Position]bool{}
 			for id := range topic.ID(3) {
 				d := newTestDisk(lost, 0)
-				l := open(t, upgrading{d.storage()}, 1+id)
+				l := open(t, d.storage(), 1+id)
 				l.store.segmentBytes = 1000 + r.Int64N(3000)
 				must(t, errors.Join(l.AppendPacked(ctx, all), l.Sync(ctx)))
 				if harm(r, d, l); r.IntN(2) == 0 || d.files[testHead] == nil {
-					l = open(t, upgrading{d.storage()}, 9)
+					l = open(t, d.storage(), 9)
 				}
 				must(t, l.TruncateStart(ctx, start))
 				scrubAll(t, l)
@@ -295,7 +295,7 @@ func TestCopiesMendEachOther(t *testing.T) {
 				}
 				copies = append(copies, l)
 			}
-			fresh := open(t, upgrading{newTestDisk(lost, 0).storage()}, 4)
+			fresh := open(t, newTestDisk(lost, 0).storage(), 4)
 			must(t, errors.Join(fresh.Reset(ctx, start), fresh.AppendPacked(ctx, contents(t, copies[0])), fresh.Sync(ctx)))
 			copies = append(copies, fresh)
 			isMarker := func(b *logpb.Batch) bool { return b.Count == 0 }
@@ -334,7 +334,7 @@ func TestCopyWithAnotherHistoryDoesNotMend(t *testing.T) {
 
 func TestStampsOfRemovedBatchesAreBounded(t *testing.T) {
 	d := newTestDisk(lost, 0)
-	l := open(t, upgrading{realSizes(d)}, 1)
+	l := open(t, realSizes(d), 1)
 	var batches []storage.Batch
 	for offset := range uint64(10 * (maxWriters + 1)) {
 		batches = append(batches, storage.Batch{Epoch: 1, Offset: offset, Writer: offset / 10, Sequence: offset % 10, Events: [][]byte{nil}})

@@ -88,9 +88,9 @@ func (l *log) restoreSlots(ctx context.Context) error {
 
 // upgrade turns a log of version 1 into one of version 2, and prepares it for Kafka's batches and for large ones.
 // Its frames stay as they are. Errors: [ErrFull].
-func (l *log) upgrade(ctx context.Context) error {
-	allowsLarge := l.state.allowsLarge || l.mayHoldLarge
-	allowsKafka := l.state.allowsKafka || l.state.hasRecords && (l.mayHoldKafka || allowsLarge)
+func (l *log) upgrade(ctx context.Context, needsLarge bool) error {
+	allowsLarge := l.state.allowsLarge || needsLarge
+	allowsKafka := l.state.allowsKafka || l.state.hasRecords
 	if l.state.isVersion2() {
 		if l.state.allowsKafka == allowsKafka && l.state.allowsLarge == allowsLarge {
 			return nil

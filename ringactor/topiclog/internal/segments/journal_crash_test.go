@@ -46,12 +46,7 @@ func (d *testDisk) fork(seed int) *testDisk {
 	return c
 }
 
-type tally struct {
-	reminders, commits, refusals atomic.Int64
-	atLevel9                     atomic.Bool
-}
-
-func (o *tally) AllowsVersion3() bool { return !o.atLevel9.Load() }
+type tally struct{ reminders, commits, refusals atomic.Int64 }
 
 func (o *tally) OnDue()          { o.reminders.Add(1) }
 func (o *tally) OnCommit()       { o.commits.Add(1) }
@@ -94,8 +89,7 @@ func (r *crashRun) open(i int) error {
 		return err
 	}
 	l := opened.(*log)
-	l.AllowVersion2()
-	l.AllowLingering()
+	l.Attach(nil)
 	l.UseJournal(r.owner)
 	left := r.disk.left
 	r.disk.left = -1

@@ -10,8 +10,6 @@ type JournalOwner interface {
 	OnCommit()
 	// OnRefusal says why the log had to sync its own segment: [ErrJournalBusy], or an error of the disk.
 	OnRefusal(err error)
-	// AllowsVersion3 reports whether the log may mark its reliance on the journal so that older releases refuse it.
-	AllowsVersion3() bool
 }
 
 // sharing is a log's side of the journal. Every save of the state ends a membership, so a member only ever appends to
@@ -73,18 +71,15 @@ func (l *log) syncShared(ctx context.Context) error {
 }
 
 // markReliance makes the log's state say that it needs the journal. It is called after the first record is stored, so that a
-// replay finds a record for each log with that mark. A member changes to version 3 without a new save, since its records stay valid.
+// replay finds a record for each log with that mark.
 func (l *log) markReliance(ctx context.Context) error {
 	s := &l.state
-	useVersion3 := s.isVersion3 || l.sharing.owner.AllowsVersion3()
-	if s.journaled && s.isVersion3 == useVersion3 {
+	if s.journaled {
 		return nil
 	}
-	if !s.journaled {
-		s.saves++
-	}
+	s.saves++
 	s.journaled = true
-	s.isVersion3 = useVersion3
+	s.isVersion3 = true
 	return l.writeSlots(ctx)
 }
 

@@ -27,7 +27,6 @@ import (
 func openShared(t testing.TB, s storage.Storage, host topic.Host, count int, firstID topic.ID, owner JournalOwner) (logs []*log) {
 	for i := range count {
 		l := openAt(t, s, host, uint32(i), firstID+topic.ID(i))
-		l.AllowVersion2()
 		l.UseJournal(owner)
 		logs = append(logs, l)
 	}
@@ -35,14 +34,10 @@ func openShared(t testing.TB, s storage.Storage, host topic.Host, count int, fir
 }
 
 // journaledDisk has lost its power. Logs 0 and 1 have four events, of which only the first is in their files. Log 2 was cut back to two, and has left it.
-func journaledDisk(t testing.TB) *testDisk { return journaledDiskAfter(t, 0) }
-
-// journaledDiskAfter is a journaledDisk whose first rounds of events were written at feature level 9.
-func journaledDiskAfter(t testing.TB, oldRounds int) *testDisk {
+func journaledDisk(t testing.TB) *testDisk {
 	d, owner := newTestDisk(lost, 0), &tally{}
 	logs := openShared(t, d.boot(), topic.Host{}, 3, 1, owner)
-	for round := range 4 {
-		owner.atLevel9.Store(round < oldRounds)
+	for range 4 {
 		for _, l := range logs {
 			fill(t, l, 1, 1, 20)
 		}
@@ -64,8 +59,8 @@ func describeLogs(t testing.TB, s storage.Storage, host topic.Host) string {
 }
 
 func TestGoldenJournalIsReplayed(t *testing.T) {
-	checkGoldenJournal(t, journalMagic, journaledDiskAfter(t, 4), wholeLogs)
-	checkGoldenJournal(t, headMagic3, journaledDisk(t), wholeLogs) // node/e2e gives this one to older releases
+	checkGoldenReplay(t, journalMagic, wholeLogs) // its states have no magic of their own for the journal
+	checkGoldenJournal(t, headMagic3, journaledDisk(t), wholeLogs)
 }
 
 func checkGoldenJournal(t *testing.T, magic string, d *testDisk, wantLogs string) {
@@ -75,35 +70,36 @@ func checkGoldenJournal(t *testing.T, magic string, d *testDisk, wantLogs string
 		if name = filepath.Join(golden, name); *record && missing != nil {
 			must(t, errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, f.visible, 0o644)))
 		}
-		if want, err := os.ReadFile(name); err != nil || !bytes.Equal(want, f.visible) {
+		if want, err := os.ReadFile(name); err != nil || !bytes.Equal(withoutLandmarks(want), withoutLandmarks(f.visible)) {
 			t.Errorf("%s differs, so the format needs a new version; error %v", name, err)
 		}
 	}
+	checkGoldenReplay(t, magic, wantLogs)
+}
+
+func checkGoldenReplay(t *testing.T, magic, wantLogs string) {
 	host := topic.Host{Node: 1, DataDir: t.TempDir()}
-	must(t, os.CopyFS(filepath.Join(host.DataDir, "events"), os.DirFS(golden)))
+	must(t, os.CopyFS(filepath.Join(host.DataDir, "events"), os.DirFS(filepath.Join("testdata", magic))))
 	if got := describeLogs(t, InDirectory("events"), host); got != wantLogs {
 		t.Errorf("got %s, want %s", got, wantLogs)
 	}
 }
 
-// The level may rise while logs rely on the journal.
 func TestOnlyLogsThatRelyOnTheJournalHaveVersion3(t *testing.T) {
-	for oldRounds := range 4 {
-		d := journaledDiskAfter(t, oldRounds)
-		version3 := func() (heads int) {
-			for name, f := range d.files {
-				if strings.HasSuffix(name, headSuffix) && bytes.HasPrefix(f.visible, []byte(headMagic3)) {
-					heads++
-				}
+	d := journaledDisk(t)
+	version3 := func() (heads int) {
+		for name, f := range d.files {
+			if strings.HasSuffix(name, headSuffix) && bytes.HasPrefix(f.visible, []byte(headMagic3)) {
+				heads++
 			}
-			return heads
 		}
-		if got := version3(); got != 2 {
-			t.Errorf("after %d rounds at level 9, %d heads have version 3, want 2", oldRounds, got)
-		}
-		if got := describeLogs(t, d.boot(), topic.Host{}); got != wholeLogs || version3() != 0 {
-			t.Errorf("after %d rounds at level 9, the replay gives %s, and leaves %d heads of version 3", oldRounds, got, version3())
-		}
+		return heads
+	}
+	if got := version3(); got != 2 {
+		t.Errorf("%d heads have version 3, want 2", got)
+	}
+	if got := describeLogs(t, d.boot(), topic.Host{}); got != wholeLogs || version3() != 0 {
+		t.Errorf("the replay gives %s, and leaves %d heads of version 3", got, version3())
 	}
 }
 

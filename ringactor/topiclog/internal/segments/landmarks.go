@@ -24,20 +24,10 @@ const landmarksHeaderSize = 8 + 2
 // They follow the state in its slot, so they cost no write, and change in one step with the log's bounds. A log works
 // without them, and learns them again from the frames that it verifies.
 type landmarks struct {
-	// areStored is false below the feature level that has them.
-	areStored bool
 	// isStartExact means that the first batch belongs at the start's pos. A start that was moved into a gap keeps its old pos.
 	isStartExact bool
 	// epochEnds has the places at which the latest epochs with events have ended, in order.
 	epochEnds []cursor
-}
-
-// KeepLandmarks implements [Log].
-func (l *log) KeepLandmarks() {
-	_ = l.use(func() error { // the next method reports it
-		l.state.areStored = true
-		return nil
-	})
 }
 
 // noteFrame learns from a frame of an epoch that directly follows a place.
@@ -61,14 +51,14 @@ func (l *log) noteFrame(before cursor, epoch uint64) {
 	default:
 		return
 	}
-	l.unsealed = l.unsealed || m.areStored && l.state.isVersion2()
+	l.unsealed = l.unsealed || l.state.isVersion2()
 }
 
 // syncLandmarks follows a seal. It makes that durable if it is the first with the end of an epoch, because nothing could
 // tell that place if a power failure took the seal, and damage the frames.
 func (l *log) syncLandmarks(ctx context.Context) error {
 	s := &l.state
-	if !l.hasNewEpochEnd || !s.areStored || !s.isVersion2() || len(s.epochEnds) == 0 {
+	if !l.hasNewEpochEnd || !s.isVersion2() || len(s.epochEnds) == 0 {
 		return nil
 	}
 	if s.epochEnds[len(s.epochEnds)-1].pos >= s.synced { // the seal has left it out
@@ -91,9 +81,6 @@ func landmarksSum(slot []byte, stateSize int) uint32 {
 
 // appendLandmarks adds the synced landmarks to an encoded state of version 2, the latest first.
 func (s *state) appendLandmarks(slot []byte) []byte {
-	if !s.areStored {
-		return slot
-	}
 	body, stateSize := []byte{0}, len(slot)
 	if s.isStartExact {
 		body[0] = 1
@@ -123,7 +110,7 @@ func decodeLandmarks(slot []byte, stateSize int) landmarks {
 	if end == landmarksBodyAt || end+4 > len(slot) || le.Uint32(slot[end:]) != landmarksSum(slot[:end], stateSize) {
 		return landmarks{}
 	}
-	m := landmarks{areStored: true, isStartExact: slot[landmarksBodyAt] == 1}
+	m := landmarks{isStartExact: slot[landmarksBodyAt] == 1}
 	for body := slot[landmarksBodyAt+1 : end]; len(body) > 0; {
 		var fields [3]uint64
 		for i := range fields {

@@ -28,25 +28,23 @@ func TestStoppedCopyFillsAGapAcrossElections(t *testing.T) {
 				stray.Epoch, stray.Offset = own[common-1].Epoch, own[common-1].End().Offset
 				own = append(own, stray)
 			}
-			stopped := open(t, upgrading{newTestDisk(lost, 0).storage()}, 1)
+			stopped := open(t, newTestDisk(lost, 0).storage(), 1)
 			must(t, errors.Join(stopped.AppendPacked(ctx, own), stopped.Sync(ctx)))
 
 			d := newTestDisk(lost, 0)
-			l := open(t, upgrading{d.storage()}, 2)
-			isUpgraded := r.IntN(2) == 0
-			if !isUpgraded {
-				l.KeepLandmarks()
-			}
+			l := open(t, d.storage(), 2)
 			must(t, errors.Join(l.AppendPacked(ctx, all), l.Sync(ctx)))
-			if isUpgraded {
-				l = open(t, upgrading{d.storage()}, 9)
-				l.KeepLandmarks()
+			if r.IntN(2) == 0 { // a log from before the landmarks learns them in a scrub
+				for _, name := range []string{l.head, l.stateName()} {
+					d.put(name, withoutLandmarks(d.files[name].visible))
+				}
+				l = open(t, d.storage(), 9)
 				scrubAll(t, l)
 			}
 			for _, s := range l.segments[r.IntN(2) : len(l.segments)-1] {
 				delete(d.files, s.name)
 			}
-			l = open(t, upgrading{d.storage()}, 9)
+			l = open(t, d.storage(), 9)
 			mendFrom(t, l, stopped)
 			got := contents(t, l)
 			has := func(batches []*logpb.Batch, b *logpb.Batch) bool {
@@ -64,8 +62,7 @@ func TestStoppedCopyFillsAGapAcrossElections(t *testing.T) {
 // A gap may hide an election at any time, so a power failure must not make the log forget it. That takes one more sync.
 func TestEndOfAnEpochOutlastsAPowerFailure(t *testing.T) {
 	d := newTestDisk(lost, 0)
-	l := open(t, upgrading{d.storage()}, 1)
-	l.KeepLandmarks()
+	l := open(t, d.storage(), 1)
 	fill(t, l, 1, 9, 20)
 	before := l.files.syncs
 	fill(t, l, 3, 1, 20)
@@ -75,15 +72,14 @@ func TestEndOfAnEpochOutlastsAPowerFailure(t *testing.T) {
 	d.crash()
 	d.flip(l.head, headSize+10*93)
 	want := []cursor{{10 * 93, topic.Position{Epoch: 1, Offset: 10}}}
-	if got := open(t, upgrading{d.storage()}, 2).state.epochEnds; !slices.Equal(got, want) {
+	if got := open(t, d.storage(), 2).state.epochEnds; !slices.Equal(got, want) {
 		t.Errorf("the epochs end at %v, want %v", got, want)
 	}
 }
 
 func TestTruncationForgetsTheEndsOfEpochs(t *testing.T) {
 	d := newTestDisk(lost, 0)
-	l := open(t, upgrading{d.storage()}, 1)
-	l.KeepLandmarks()
+	l := open(t, d.storage(), 1)
 	fill(t, l, 1, 400, 20)
 	must(t, l.TruncateEnd(t.Context(), topic.Position{Epoch: 18, Offset: 180}))
 	want := []cursor{{160 * 93, topic.Position{Epoch: 16, Offset: 160}}, {170 * 93, topic.Position{Epoch: 17, Offset: 170}}}
@@ -94,7 +90,7 @@ func TestTruncationForgetsTheEndsOfEpochs(t *testing.T) {
 
 func goldenLandmarks() state {
 	s := state{id: 12, salt: 13, saves: 3, synced: 1 << 41}
-	s.landmarks = landmarks{areStored: true, isStartExact: true, epochEnds: []cursor{{930, topic.Position{Epoch: 1, Offset: 10}}, {1 << 40, goldenStart}}}
+	s.landmarks = landmarks{isStartExact: true, epochEnds: []cursor{{930, topic.Position{Epoch: 1, Offset: 10}}, {1 << 40, goldenStart}}}
 	return s
 }
 

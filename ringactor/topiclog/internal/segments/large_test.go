@@ -17,7 +17,7 @@ func TestLogWithALargeBatchHasMagicsOfItsOwn(t *testing.T) {
 	for _, test := range []struct {
 		key           topic.Key
 		before, after string
-	}{{recordsKey, "RVTLOG12", "RVTLOG32"}, {plainKey, "RVTLOG02", "RVTLOG42"}} {
+	}{{recordsKey, "RVTLOG22", "RVTLOG32"}, {plainKey, "RVTLOG02", "RVTLOG42"}} {
 		host := topic.Host{Node: 1, DataDir: t.TempDir()}
 		opened, err := InDirectory("events").Open(t.Context(), host, test.key, 1)
 		must(t, err)

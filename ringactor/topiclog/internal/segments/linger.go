@@ -29,12 +29,10 @@ func (l *log) start() cursor {
 	return l.state.start
 }
 
-// AllowLingering implements [Log].
-func (l *log) AllowLingering() { l.allowsLingering = true }
-
-// mayLinger reports whether the frames before a place may stay in the files for now.
+// mayLinger reports whether the frames before a place may stay in the files for now. Only a replica removes them
+// in time, so nothing lingers in a log that an app's own storage wraps.
 func (l *log) mayLinger(before cursor) bool {
-	if !l.allowsLingering || !l.state.isVersion2() || len(l.gaps) > 0 || l.state.synced < l.tail.pos {
+	if l.onClosed == nil || !l.state.isVersion2() || len(l.gaps) > 0 || l.state.synced < l.tail.pos {
 		return false
 	}
 	limit := l.store.lingerBytes
@@ -50,7 +48,7 @@ func (l *log) mayLinger(before cursor) bool {
 func (l *log) noteTrim(ctx context.Context, at cursor) error {
 	l.state.trimmed = at
 	l.oldestMs = 0
-	if s := &l.sharing; l.state.isVersion3 && s.member != nil && s.owner != nil && l.storeRecord(ctx) {
+	if s := &l.sharing; l.state.journaled && s.member != nil && s.owner != nil && l.storeRecord(ctx) {
 		l.unsealed = true
 		return nil
 	}

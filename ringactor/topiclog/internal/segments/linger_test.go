@@ -19,7 +19,7 @@ func lingeringDisk(t testing.TB) *testDisk {
 	d := newTestDisk(lost, 0)
 	logs := openShared(t, d.boot(), topic.Host{}, 3, 1, &tally{})
 	for _, l := range logs {
-		l.AllowLingering()
+		l.Attach(nil)
 		for range 4 {
 			fill(t, l, 1, 1, 20)
 		}
@@ -39,7 +39,7 @@ func TestGoldenTrimsOutlastAPowerFailure(t *testing.T) {
 func TestLingeringTrimOfAMemberTakesOneSharedSync(t *testing.T) {
 	d, owner := newTestDisk(lost, 0), &tally{}
 	l := openShared(t, d.boot(), topic.Host{}, 1, 1, owner)[0]
-	l.AllowLingering()
+	l.Attach(nil)
 	for range 4 {
 		fill(t, l, 1, 1, 20)
 	}
@@ -58,7 +58,7 @@ func TestLingeringTrimOfAMemberTakesOneSharedSync(t *testing.T) {
 func TestLingeringTrimOutlastsTheRing(t *testing.T) {
 	d := newTestDisk(lost, 0)
 	logs := openShared(t, d.boot(), topic.Host{}, 2, 1, &tally{})
-	logs[0].AllowLingering()
+	logs[0].Attach(nil)
 	fill(t, logs[0], 4, 1, 20)
 	must(t, logs[0].TruncateStart(t.Context(), endOf(2)))
 	for j := logs[0].sharing.journal; j.head < 2*j.size; {
@@ -79,7 +79,7 @@ func TestLingeringFramesLookRemoved(t *testing.T) {
 	for i := range logs {
 		logs[i] = openShared(t, newTestDisk(lost, 0).boot(), topic.Host{}, 1, 1, nil)[0]
 		if i == 0 {
-			logs[i].AllowLingering()
+			logs[i].Attach(nil)
 		}
 		fill(t, logs[i], 30, 1, 20)
 		must(t, logs[i].TruncateStart(t.Context(), endOf(15)))
@@ -123,7 +123,7 @@ func TestLingeringFramesLookRemoved(t *testing.T) {
 func TestDamageAmongLingeringFramesIsNoGap(t *testing.T) {
 	d := newTestDisk(lost, 0)
 	l := openShared(t, d.boot(), topic.Host{}, 1, 1, nil)[0]
-	l.AllowLingering()
+	l.Attach(nil)
 	fill(t, l, 9, 1, 20)
 	must(t, l.TruncateStart(t.Context(), endOf(5)))
 	d.flip(l.head, headSize+int(l.start().pos)-frameHeaderSize)
@@ -142,7 +142,7 @@ func TestDamageAmongLingeringFramesIsNoGap(t *testing.T) {
 
 func TestOnlyFewFramesLinger(t *testing.T) {
 	l := openShared(t, newTestDisk(lost, 0).boot(), topic.Host{}, 1, 1, nil)[0]
-	l.AllowLingering()
+	l.Attach(nil)
 	for offset := uint64(1); offset < 100; offset++ {
 		fill(t, l, 1, 1, 500)
 		must(t, l.TruncateStart(t.Context(), endOf(offset)))

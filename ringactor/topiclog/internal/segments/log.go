@@ -50,9 +50,8 @@ type log struct {
 	// err ends the log's use. What the files show after a failed change may not be what the disk has.
 	err error
 
-	mayUpgrade, allowsLingering, mayHoldKafka, mayHoldLarge bool
-	room                                                    *room.Disk
-	onClosed                                                func() // nil until Attach
+	room     *room.Disk
+	onClosed func() // nil until Attach
 	// gaps has those that were found, in order. A change replaces the slice, and sets gapsChanged until it is saved.
 	gaps        []*logpb.Gap
 	gapsChanged bool
@@ -140,19 +139,27 @@ func (l *log) AppendPacked(ctx context.Context, batches []*logpb.Batch) error {
 		if err == nil && slices.ContainsFunc(batches, func(b *logpb.Batch) bool { return b.Count > 0 }) {
 			err = l.loadWriters(ctx)
 		}
-		defer l.noteWriters(batches)
-		for err == nil && len(batches) > 0 {
-			switch {
-			case batches[0].Skip > 0:
-				batches, err = batches[1:], l.leap(ctx, batches[0])
-			case l.segmentRoom() <= 0:
-				err = l.roll(ctx)
-			default:
-				batches, err = l.write(ctx, batches)
-			}
+		if err != nil {
+			return err
 		}
-		return err
+		defer l.noteWriters(batches)
+		return l.writeAll(ctx, batches)
 	})
+}
+
+// writeAll stores batches for which the log is prepared.
+func (l *log) writeAll(ctx context.Context, batches []*logpb.Batch) (err error) {
+	for err == nil && len(batches) > 0 {
+		switch {
+		case batches[0].Skip > 0:
+			batches, err = batches[1:], l.leap(ctx, batches[0])
+		case l.segmentRoom() <= 0:
+			err = l.roll(ctx)
+		default:
+			batches, err = l.write(ctx, batches)
+		}
+	}
+	return err
 }
 
 // prepareFor checks batches that follow a position, and upgrades the log for them. A log without events stays in
@@ -161,10 +168,8 @@ func (l *log) prepareFor(ctx context.Context, end topic.Position, batches []*log
 	if err := checkBatches(end, batches); err != nil {
 		return err
 	}
-	l.mayHoldKafka = l.mayHoldKafka || slices.ContainsFunc(batches, (*logpb.Batch).IsKafka) // the leader has known the level first
-	l.mayHoldLarge = l.mayHoldLarge || slices.ContainsFunc(batches, (*logpb.Batch).IsLarge)
-	if l.mayHoldLarge || slices.ContainsFunc(batches, func(b *logpb.Batch) bool { return b.Compressed || b.Skip > 0 || b.Count > 0 && l.mayUpgrade }) {
-		return l.upgrade(ctx)
+	if slices.ContainsFunc(batches, func(b *logpb.Batch) bool { return b.Count > 0 || b.Compressed || b.Skip > 0 }) {
+		return l.upgrade(ctx, slices.ContainsFunc(batches, (*logpb.Batch).IsLarge))
 	}
 	return nil
 }

@@ -136,10 +136,11 @@ func TestWorkIsSmallBesideTheData(t *testing.T) {
 		if len(d.files) != 1 || d.calls["sync"] != 1 || d.calls["list"] != 0 {
 			t.Errorf("a new log has the files %v after the calls %v", d.names(), d.calls)
 		}
-		if expect("appending", 0, func() { fill(t, l, 1, perGroup, size) }); fmt.Sprint(d.calls) != "map[sync:1 write:1]" {
+		fill(t, l, 1, 1, 10) // the first events bring the state file
+		if expect("appending", 0, func() { fill(t, l, 1, min(perGroup, 9), size) }); fmt.Sprint(d.calls) != "map[sync:1 write:1]" {
 			t.Errorf("Append and Sync make the calls %v", d.calls)
 		}
-		fill(t, l, total/size/perGroup, perGroup, size)
+		fill(t, l, total/size/perGroup-1, perGroup, size)
 		d.crash()
 		s.(*store).volume = func(topic.Host) (volume, error) { return sized{onDisk{Disk: d}}, nil }
 		expect("opening after a power failure", 3<<20, func() { l = open(t, s, 2) })
@@ -183,7 +184,7 @@ func TestRetentionIsExactAndGivesSpaceBack(t *testing.T) {
 	expire(time.UnixMilli(batchAt(end.Offset-10, 0).Time), keep, 10)
 	expire(time.UnixMilli(1<<40), 0, 0)
 	l = open(t, realSizes(d), 2)
-	if start, got := l.Bounds(); start != end || got != end || l.ID() != 1 || d.bytes() != headSize {
+	if start, got := l.Bounds(); start != end || got != end || l.ID() != 1 || len(d.files) != 2 || len(d.files[testHead].visible) != headSize {
 		t.Errorf("the emptied log has id %d from %v to %v in %d bytes, want its end %v", l.ID(), start, got, d.bytes(), end)
 	}
 }

@@ -63,7 +63,7 @@ func (l *log) writeMemo(ctx context.Context, memo *logpb.Memo) error {
 }
 
 func (l *log) saveGaps(ctx context.Context) error {
-	if !l.gapsChanged || !l.mayUpgrade {
+	if !l.gapsChanged {
 		return nil
 	}
 	memo, err := l.readMemo(ctx)
@@ -96,9 +96,6 @@ func (l *log) Stamps(ctx context.Context) (stamps *logpb.Stamps, _ error) {
 
 // keepStamps writes the memo for a log that is about to begin at a later place.
 func (l *log) keepStamps(ctx context.Context, start cursor) error {
-	if !l.mayUpgrade && !l.state.isVersion2() {
-		return nil
-	}
 	from := max(l.state.start.pos, l.tail.pos-writertable.Window)
 	if from >= start.pos { // what is left fills the window
 		return l.writeMemo(ctx, &logpb.Memo{Gaps: l.gaps})

@@ -73,7 +73,7 @@ func (v blockVolume) size(_ context.Context, name string) (int64, error) {
 func (d *blockDisk) storage() storage.Storage {
 	o := d.testDisk.storage().(*store).options
 	o.segmentBytes, o.slackBytes = 20_000, 20_000
-	return upgrading{newStore(o, func(topic.Host) (volume, error) { return blockVolume{onDisk{Disk: d}}, nil })}
+	return newStore(o, func(topic.Host) (volume, error) { return blockVolume{onDisk{Disk: d}}, nil })
 }
 
 // twoCopies returns a log with 50 events in files of 19, and a disk with a copy of it.

@@ -32,19 +32,12 @@ func TestLogWithRecordsHasMagicsOfItsOwn(t *testing.T) {
 	must(t, err)
 	expect("RVTLOG11")
 	l := opened.(*log)
-	l.AllowVersion2()
 	fill(t, l, 1, 5, 30)
 	_, err = l.Settle(ctx, 5)
 	must(t, errors.Join(err, l.Close()))
-	expect("RVTLOG12")
+	expect("RVTLOG22")
 
 	golden := filepath.Join("testdata", "RVTLOG12")
-	if _, err := os.Stat(golden); *record && err != nil {
-		for name, f := range d.files {
-			name = filepath.Join(golden, name)
-			must(t, errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, f.visible, 0o644)))
-		}
-	}
 	host := topic.Host{Node: 1, DataDir: t.TempDir()}
 	must(t, os.CopyFS(filepath.Join(host.DataDir, "events"), os.DirFS(golden)))
 	opened, err = InDirectory("events").Open(ctx, host, recordsKey, 1)

@@ -63,11 +63,7 @@ func (f *restoredFolder) Open(ctx context.Context, key logcopy.Key, id uint64) (
 		return nil, err
 	}
 	l := opened.(*log)
-	// A cluster that has saved logs has the feature levels for all these. Without a saved table of writers, a large log
-	// would forget them when its node starts.
-	l.AllowVersion2()
-	l.KeepLandmarks()
-	l.AllowKafka() // the restored cluster begins with this version
+	// Without a saved table of writers, a large log would forget them when its node starts.
 	l.KeepWriters(new(writertable.Budget).Limit(writertable.Count{}))
 	if l.tail.end == (topic.Position{}) {
 		if err := l.files.Create(ctx, l.prefix+restoringSuffix); err != nil {

@@ -53,8 +53,6 @@ func (l *timedLog) reopen() {
 	opened, err := l.disk.storage().Open(l.t.Context(), topic.Host{}, recordsKey, 12)
 	must(l.t, err)
 	l.log = opened.(*log)
-	l.AllowVersion2()
-	l.AllowKafka()
 }
 
 func (l *timedLog) add(ms int64) {
@@ -144,31 +142,19 @@ func TestSearchByTimeReadsLittle(t *testing.T) {
 	expectLittle("once an old log has been searched")
 }
 
-// Release 0.10 refuses a head whose magic it doesn't know. A follower may get such a batch before it knows the feature level.
 func TestLogWithKafkasBatchesHasMagicsOfItsOwn(t *testing.T) {
 	l := newTimedLog(t)
-	l.mayHoldKafka = false
 	for i := range int64(12) {
 		l.add(1000 - i)
-		want := "RVTLOG22"
-		if i < 2 {
-			want = "RVTLOG12"
-		}
 		for _, name := range []string{l.head, l.stateName()} {
-			if got := l.disk.files[name].synced[:8]; string(got) != want {
-				t.Fatalf("after batch %d, %s begins with %s, want %s", i, name, got, want)
+			if got := l.disk.files[name].synced[:8]; string(got) != "RVTLOG22" {
+				t.Fatalf("after batch %d, %s begins with %s, want RVTLOG22", i, name, got)
 			}
 		}
 	}
 	must(t, l.Close())
 
 	golden := filepath.Join("testdata", "RVTLOG22")
-	if _, err := os.Stat(golden); *record && err != nil {
-		for name, f := range l.disk.files {
-			name = filepath.Join(golden, name)
-			must(t, errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, f.visible, 0o644)))
-		}
-	}
 	host := topic.Host{Node: 1, DataDir: t.TempDir()}
 	must(t, os.CopyFS(filepath.Join(host.DataDir, "events"), os.DirFS(golden)))
 	opened, err := InDirectory("events").Open(t.Context(), host, recordsKey, 1)

@@ -118,7 +118,7 @@ func (l *log) reset(ctx context.Context, start topic.Position) error {
 	s.base, s.start, s.check, s.synced, s.cut = at.pos, at, at, at.pos, true
 	l.segments, l.tail, l.beforeTail, l.token = []segment{l.headSegment()}, at, at, l.store.cache.newToken()
 	s.safe = start.Offset
-	s.landmarks = landmarks{areStored: s.areStored}
+	s.landmarks = landmarks{}
 	s.trimmed = cursor{}
 	l.standIn = standIn{}
 	l.onNewBounds()

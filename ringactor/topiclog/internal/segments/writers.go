@@ -21,7 +21,7 @@ const (
 // writers keeps a log's table of writers in step with its frames. The table is loaded when it is first needed, so
 // neither a start nor an election reads anything for it.
 type writers struct {
-	// limit is zero until the cluster allows the table.
+	// limit is zero until KeepWriters. A log that an app's own storage wraps keeps no table.
 	limit writertable.Count
 	// table describes the log up to its tail, unless it is nil.
 	table *writertable.Table

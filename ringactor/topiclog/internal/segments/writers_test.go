@@ -15,7 +15,7 @@ import (
 )
 
 func openWithWriters(t testing.TB, s storage.Storage) *log {
-	l := open(t, upgrading{s}, 1)
+	l := open(t, s, 1)
 	l.KeepWriters(writertable.Max)
 	return l
 }
@@ -207,7 +207,7 @@ func TestWritersSurviveInRealFiles(t *testing.T) {
 func BenchmarkAppendBesideTheTable(b *testing.B) {
 	for i, name := range []string{"without", "with"} {
 		b.Run(name, func(b *testing.B) {
-			opened, err := upgrading{InDirectory("events")}.Open(b.Context(), topic.Host{Node: 1, DataDir: b.TempDir()}, testKey, 1)
+			opened, err := InDirectory("events").Open(b.Context(), topic.Host{Node: 1, DataDir: b.TempDir()}, testKey, 1)
 			must(b, err)
 			defer opened.Close()
 			l, batches, events := opened.(*log), make([]storage.Batch, 64), [][]byte{make([]byte, 1024)}
