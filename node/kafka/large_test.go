@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/kafka"
@@ -37,6 +38,7 @@ func TestLargeBatches(t *testing.T) {
 	for name, test := range map[string]func(*cluster){
 		"AreCheckedFirst": largeAreCheckedFirst, "FitEverySortOfTopic": largeFitEverySortOfTopic, "KeepTheirOffsets": largeKeepTheirOffsets,
 		"AreStoredOnce": largeAreStoredOnce, "AreCleaned": largeAreCleaned, "MoveAndAreSaved": largeMoveAndAreSaved,
+		"HaveManyRecords": largeHaveManyRecords, "HaveTheMostRecords": largeHaveTheMostRecords,
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := *shared
@@ -50,6 +52,14 @@ func TestLargeBatches(t *testing.T) {
 func orders(name string, count int) (values []string) {
 	for i := range count {
 		values = append(values, fmt.Sprintf("%-300s", fmt.Sprint(name, " ", i)))
+	}
+	return values
+}
+
+// tiny returns records of a few bytes, which contain their place in the batch.
+func tiny(count int) (values []string) {
+	for i := range count {
+		values = append(values, fmt.Sprint(i))
 	}
 	return values
 }
@@ -74,6 +84,7 @@ func (w wire) produceLargest(name string) (all []string) {
 		{nil, []string{noise(kafka.MaxBatchBytes - 1000)}},
 		{allCodecs[4], orders("a", 53_000)},
 		{allCodecs[1], slices.Repeat([]string{strings.Repeat("x", kafka.MaxBatchBytes-100)}, 4)},
+		{allCodecs[4], tiny(100_000)},
 		{nil, []string{"last"}},
 	} {
 		if got := w.produce(name, 0, kafka.Batch(b.codec, b.values...)); got.ErrorCode != 0 || got.BaseOffset != int64(len(all)) {
@@ -98,7 +109,7 @@ func (c *cluster) expectValues(through int, name string, want []string) {
 				c.t.Fatalf("%s: Go reads %d other bytes at offset %d", name, len(e.Data), e.Offset)
 			}
 		}
-		if size > storage.MaxBytes && len(page.Events) > 1 {
+		if size > storage.MaxBytes && len(page.Events) > 1 || len(page.Events) > storage.MaxEvents {
 			c.t.Fatalf("%s: a page has %d events with %d bytes", name, len(page.Events), size)
 		}
 		at = page.Next
@@ -127,7 +138,7 @@ func largeAreCheckedFirst(c *cluster) {
 	refuse("more than 16 MiB", kafka.Batch(zip, orders("a", 55_000)...), kerr.MessageTooLarge)
 	refuse("more than 1 MiB as sent, without the setting", kafka.Batch(nil, orders("a", 5000)...), kerr.MessageTooLarge)
 	refuse("too many headers", kafka.BatchOf(zip, topiclog.Event{ProducedAt: time.Now(), Headers: make([]topiclog.Header, 600_000)}), kerr.MessageTooLarge)
-	refuse("too many records of an idempotent producer", kafka.Batch(func(b *kmsg.RecordBatch) { zip(b); from(7, 0)(b) }, make([]string, 100_000)...), kerr.MessageTooLarge)
+	refuse("too many records", kafka.Batch(zip, make([]string, kafkabatch.MaxRecords+1)...), kerr.MessageTooLarge)
 	wantCode(c.t, "alter", w.alter("large", tenMiB), nil)
 	refuse("more than 4 MiB as sent", kafka.Batch(nil, noise(2<<20), noise(2<<20)), kerr.MessageTooLarge)
 	end := int64(0)
@@ -201,13 +212,55 @@ func largeAreStoredOnce(c *cluster) {
 	c.expectValues(1, "franz", values)
 }
 
+// Java's client before 4.2 doesn't split a batch that is refused only for the number of its records.
+func largeHaveManyRecords(c *cluster) {
+	const count = 100_000
+	for i, setting := range []string{"compression.type=producer", "message.timestamp.type=LogAppendTime", "log.records=false"} {
+		name, w := fmt.Sprint("many", i), c.dial(i)
+		wantCode(c.t, setting, w.createTopic(name, 3, setting), nil)
+		idempotent := kafka.Batch(func(b *kmsg.RecordBatch) { allCodecs[1](b); from(7, 0)(b) }, tiny(count)...)
+		for _, step := range []struct {
+			what   string
+			batch  []byte
+			offset int64
+		}{
+			{"without idempotence", kafka.Batch(nil, make([]string, count)...), 0},
+			{"with idempotence", idempotent, count},
+			{"its repeat", idempotent, count},
+			{"its successor", kafka.Batch(from(7, count), "last"), 2 * count},
+		} {
+			if got := w.produce(name, 0, step.batch); got.ErrorCode != 0 || got.BaseOffset != step.offset {
+				c.t.Fatalf("%s, %s: got %+v, want offset %d", setting, step.what, got, step.offset)
+			}
+		}
+		c.expectValues((i+1)%3, name, slices.Concat(make([]string, count), tiny(count), []string{"last"}))
+		if got := w.records(fetchRequest(name, count+70_000)); len(got) == 0 || string(got[0].Value) != "70000" {
+			c.t.Errorf("%s: a fetch within the batch gets %d records", setting, len(got))
+		}
+	}
+}
+
+func largeHaveTheMostRecords(c *cluster) {
+	w, values := c.dial(0), make([]string, kafkabatch.MaxRecords)
+	batch := kafka.Batch(allCodecs[4], values...)
+	wantCode(c.t, "create", w.createTopic("most", 3, tenMiB), nil)
+	wantCode(c.t, "a batch that is kept", w.produce("most", 0, batch).ErrorCode, nil)
+	c.expectValues(1, "most", values)
+
+	wantCode(c.t, "create", w.createTopic("encoded", 3, tenMiB, "message.timestamp.type=LogAppendTime"), nil)
+	wantCode(c.t, "a batch that must be encoded again", w.produce("encoded", 0, batch).ErrorCode, kerr.MessageTooLarge)
+	if got := w.produce("encoded", 0, kafka.Batch(nil, "first")); got.ErrorCode != 0 || got.BaseOffset != 0 {
+		c.t.Errorf("after the refusal, a record gets %+v", got)
+	}
+}
+
 func largeAreCleaned(c *cluster) {
-	const keys, rounds = 10_000, 8
+	const keys, rounds = 10_000, 14 // each of the two batches has more than 65,536 records
 	w := c.dial(0)
 	wantCode(c.t, "create", w.createTopic("table", 3, "cleanup.policy=compact", "max.compaction.lag.ms=1000"), nil)
 	var events []topiclog.Event
 	for i, value := range orders("a", keys*rounds) {
-		events = append(events, topiclog.Event{Key: fmt.Append(nil, i%keys), Data: []byte(value), ProducedAt: time.UnixMilli(int64(1000 + i))})
+		events = append(events, topiclog.Event{Key: fmt.Append(nil, i%keys), Data: []byte(value[:150]), ProducedAt: time.UnixMilli(int64(1000 + i))})
 	}
 	var last int64
 	for half := range slices.Chunk(events, len(events)/2) {
@@ -239,6 +292,9 @@ func largeMoveAndAreSaved(c *cluster) {
 	must(c.t, err)
 	var file bytes.Buffer
 	must(c.t, api.Backup(c.ctx, &file))
+	if !bytes.HasPrefix(file.Bytes(), []byte("RVBACK05")) {
+		c.t.Errorf("the backup has the format %.8s, which version 0.12 would begin to restore", file.Bytes())
+	}
 	files := topiclog.Files("events")
 	target := recovery.Target{DataDir: c.t.TempDir(), ClusterName: "rivven", NodeID: 1, Address: "127.0.0.1:1", DirectoryID: actors.ID{9}, Now: time.Now()}
 	target.Logs = recovery.LogOptions{Kinds: []ringactor.Kind{topiclog.Topics("*", files)}, Only: []string{"moved"}}
@@ -298,30 +354,30 @@ func startWithOwnStorage(t *testing.T) *cluster {
 	return startNodes(t, 3, nil, node.WithKinds(topiclog.Topics("*", ownStorage{topiclog.Files("events")})))
 }
 
-func TestLargeBatchesAreStoredAsBeforeWhereTheyDoNotFit(t *testing.T) {
-	zip := allCodecs[1]
-	record := kafka.Batch(zip, strings.Repeat("x", 2<<20))
+func TestOwnStorageRefusesLargeBatchesWhole(t *testing.T) {
 	c := startWithOwnStorage(t)
-	w := c.dial(0)
-	c.create("parts", 1)
-	wantCode(t, "a large record", w.produce("parts", 0, record).ErrorCode, kerr.MessageTooLarge)
-	values := orders("a", 53_000)
-	idempotent := kafka.Batch(func(b *kmsg.RecordBatch) { zip(b); from(7, 0)(b) }, values...)
-	wantCode(t, "an idempotent producer", w.produce("parts", 0, idempotent).ErrorCode, kerr.MessageTooLarge)
-	wantCode(t, "a large last record", w.produce("parts", 0, kafka.Batch(zip, "a", strings.Repeat("x", 2<<20))).ErrorCode, kerr.MessageTooLarge)
-	wantCode(t, "small records", w.produce("parts", 0, kafka.Batch(zip, values...)).ErrorCode, nil)
-	c.expectValues(1, "parts", values)
-}
-
-func TestLargeBatchesMeetEachOtherAndAFailover(t *testing.T) {
-	t.Run("whole", func(t *testing.T) { largeMeetAFailover(startCluster(t, nil), false) })
-	t.Run("in parts", func(t *testing.T) { largeMeetAFailover(startWithOwnStorage(t), true) })
+	w, zip := c.dial(0), allCodecs[1]
+	c.create("own", 1)
+	for what, batch := range map[string][]byte{
+		"a large record":         kafka.Batch(zip, strings.Repeat("x", 2<<20)),
+		"a large last record":    kafka.Batch(zip, "a", strings.Repeat("x", 2<<20)),
+		"small records":          kafka.Batch(zip, orders("a", 53_000)...),
+		"many records":           kafka.Batch(zip, make([]string, storage.MaxEvents+1)...),
+		"an idempotent producer": kafka.Batch(func(b *kmsg.RecordBatch) { zip(b); from(7, 0)(b) }, orders("a", 53_000)...),
+	} {
+		wantCode(t, what, w.produce("own", 0, batch).ErrorCode, kerr.MessageTooLarge)
+	}
+	values := orders("b", 3000)
+	if got := w.produce("own", 0, kafka.Batch(zip, values...)); got.ErrorCode != 0 || got.BaseOffset != 0 {
+		t.Fatalf("a batch that fits gets %+v", got)
+	}
+	c.expectValues(1, "own", values)
 }
 
 // Two producers' batches mix, and the leader dies after the first append. Every answer must be true, and both must get on.
-func largeMeetAFailover(c *cluster, hasParts bool) {
+func TestLargeBatchesMeetEachOtherAndAFailover(t *testing.T) {
 	const successes, count = 3, 20_000
-	t := c.t
+	c := startCluster(t, nil)
 	wantCode(t, "the first record", c.dial(0).produce("ready", 0, kafka.Batch(nil, "first 0")).ErrorCode, nil)
 	leader := int(c.described("ready").Partitions[0].Leader) - 1
 	logs := topiclog.NewClient(c.nodes[(leader+1)%3])
@@ -363,10 +419,9 @@ func largeMeetAFailover(c *cluster, hasParts bool) {
 	for p := range answers {
 		for i, a := range answers[p] {
 			stored := offsets[fmt.Sprintf("%d-%d", p, i)]
-			isTrue := a.ErrorCode != 0 && len(stored) == 0 || a.ErrorCode == kerr.RequestTimedOut.Code && (hasParts || len(stored) == count)
+			isTrue := a.ErrorCode != 0 && len(stored) == 0 || a.ErrorCode == kerr.RequestTimedOut.Code && len(stored) == count
 			if a.ErrorCode == 0 && len(stored) == count {
-				isScattered := stored[count-1]-stored[0] >= count
-				isTrue = a.BaseOffset == stored[0] && !isScattered || a.BaseOffset == -1 && isScattered && hasParts
+				isTrue = a.BaseOffset == stored[0] && stored[count-1] == stored[0]+count-1
 			}
 			if !isTrue {
 				t.Errorf("batch %d-%d has code %d and offset %d, which isn't true of its %d stored records", p, i, a.ErrorCode, a.BaseOffset, len(stored))

@@ -188,6 +188,23 @@ func TestGoldenLogsAreRestored(t *testing.T) {
 	}
 }
 
+// The golden data has the formats RVBACK05 and RVPOIN05, and one batch with 100,000 empty events from offset 10 on.
+func TestGoldenBatchOfManyRecordsIsRestored(t *testing.T) {
+	file, err := os.ReadFile("testdata/logs-format5.backup")
+	check(t, err)
+	point, fromFile, fromPoint := openPoint(t, "testdata/logs-format5"), logTarget(t), logTarget(t)
+	if !bytes.HasPrefix(file, []byte("RVBACK05")) || !point.HasManyRecords {
+		t.Error("the golden data doesn't have the fifth formats")
+	}
+	check(t, restoreFile(file, fromFile))
+	_, err = recovery.RestorePoint(t.Context(), point, fromPoint)
+	check(t, err)
+	want := fmt.Sprintf("1/10 at 110 by 7#10 %q; ", make([]string, 100_000))
+	if contentOf(t, fromFile) != want || contentOf(t, fromPoint) != want {
+		t.Error("a restored log has other events")
+	}
+}
+
 func TestLostObjectsNameTheirEvents(t *testing.T) {
 	for name, harm := range map[string]func(string) error{"is missing": os.Remove, "is damaged": func(path string) error { return os.Truncate(path, 3) }} {
 		dir, to := t.TempDir(), logTarget(t)

@@ -19,7 +19,8 @@ import (
 //
 // The bodies of header, group, sum and end are JSON. Each log frame is a record of package logcopy. Only a backup with logs has a
 // later version, so that earlier releases can read all others. The third differs from the second only in that its logs may contain
-// batches which release 0.10 would restore, but couldn't read. The fourth does the same for release 0.11 and large batches.
+// batches which release 0.10 would restore, but couldn't read. The fourth does the same for release 0.11 and large batches,
+// and the fifth for release 0.12 and batches of more than 65,536 records.
 const (
 	streamMagic      = "RVBACK01"
 	streamFormat     = 1
@@ -29,6 +30,9 @@ const (
 
 	streamMagicWithLogs  = "RVBACK04"
 	streamFormatWithLogs = 4
+
+	streamMagicWithManyRecords  = "RVBACK05"
+	streamFormatWithManyRecords = 5
 )
 
 // earlierMagicsWithLogs has the magics of the earlier formats with logs.
@@ -76,9 +80,14 @@ type Header struct {
 	Created     time.Time `json:"created"`
 	// HasLogs means that the logs of topics follow the groups.
 	HasLogs bool `json:"has_logs,omitempty"`
+	// HasManyRecords means that those logs may contain batches of more than 65,536 records.
+	HasManyRecords bool `json:"many_records,omitempty"`
 }
 
 func (h Header) version() (magic string, format int) {
+	if h.HasLogs && h.HasManyRecords {
+		return streamMagicWithManyRecords, streamFormatWithManyRecords
+	}
 	if h.HasLogs {
 		return streamMagicWithLogs, streamFormatWithLogs
 	}

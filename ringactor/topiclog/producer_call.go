@@ -81,7 +81,7 @@ func (p *Producer) plan(ctx context.Context, records []Record) (partitions []uin
 		if f == formPlain && len(r.Headers) > 0 {
 			return nil, f, fmt.Errorf("record %d: %w", i, errPlainTopic)
 		}
-		if err := checkSize(1, r.size(f == formRecords, 0), storage.MaxBytes); err != nil {
+		if err := ordinaryLimits.check(1, r.size(f == formRecords, 0)); err != nil {
 			return nil, f, fmt.Errorf("record %d: %w", i, err)
 		}
 		partitions[i] = r.Partition

@@ -19,8 +19,17 @@ import (
 // Only a manifest with the logs of topics has the second version. An older release would take their objects for unused
 // ones, and delete them.
 // The third version differs only in that its logs may contain batches which release 0.10 would restore, but couldn't read.
-// The fourth does the same for release 0.11 and large batches. The second and the third are only read.
-const manifestMagic, manifestMagicWithLogs, manifestMagic3, manifestMagic4 = "RVPOIN01", "RVPOIN02", "RVPOIN03", "RVPOIN04"
+// The fourth does the same for release 0.11 and large batches, and the fifth for release 0.12 and batches of more than
+// 65,536 records. The second and the third are only read.
+const (
+	manifestMagic         = "RVPOIN01"
+	manifestMagicWithLogs = "RVPOIN02"
+	manifestMagic3        = "RVPOIN03"
+	manifestMagic4        = "RVPOIN04"
+	manifestMagic5        = "RVPOIN05"
+)
+
+var manifestMagics = []string{manifestMagic, manifestMagicWithLogs, manifestMagic3, manifestMagic4, manifestMagic5}
 
 // The errors of points that can't be read.
 var (
@@ -49,6 +58,8 @@ type Manifest struct {
 	// HasNewBatches is stored from the third version on, and HasLargeBatches from the fourth. Writing sets both.
 	HasNewBatches   bool `json:"new_batches,omitempty"`
 	HasLargeBatches bool `json:"large_batches,omitempty"`
+	// HasManyRecords selects the fifth version. The writer's caller sets it once the cluster's feature level allows that.
+	HasManyRecords bool `json:"many_records,omitempty"`
 }
 
 // Chain is a snapshot of a group, and every entry after it up to the point.
@@ -184,6 +195,7 @@ func (m *Manifest) encode() ([]byte, error) {
 	newest := *m
 	newest.HasNewBatches = len(m.Logs) > 0
 	newest.HasLargeBatches = len(m.Logs) > 0
+	newest.HasManyRecords = len(m.Logs) > 0 && m.HasManyRecords
 	text, err := json.Marshal(&newest)
 	if err != nil {
 		return nil, err
@@ -192,6 +204,9 @@ func (m *Manifest) encode() ([]byte, error) {
 }
 
 func (m *Manifest) magic() string {
+	if len(m.Logs) > 0 && m.HasManyRecords {
+		return manifestMagic5
+	}
 	if len(m.Logs) > 0 && m.HasLargeBatches {
 		return manifestMagic4
 	}
@@ -210,8 +225,8 @@ func decodeManifest(data []byte) (*Manifest, error) {
 	switch {
 	case len(data) < len(manifestMagic) || string(data[:version]) != manifestMagic[:version]:
 		return nil, fmt.Errorf("%w: it does not start like a manifest", ErrDamaged)
-	case !slices.Contains([]string{manifestMagic, manifestMagicWithLogs, manifestMagic3, manifestMagic4}, string(data[:len(manifestMagic)])):
-		return nil, fmt.Errorf("%w, %q, and this version reads up to %q: use the version that wrote it", ErrNewerFormat, data[version:len(manifestMagic)], manifestMagic4[version:])
+	case !slices.Contains(manifestMagics, string(data[:len(manifestMagic)])):
+		return nil, fmt.Errorf("%w, %q, and this version reads up to %q: use the version that wrote it", ErrNewerFormat, data[version:len(manifestMagic)], manifestMagic5[version:])
 	}
 	m := &Manifest{}
 	text, err := packing.Keys(nil).Unpack(data[len(manifestMagic):])

@@ -29,6 +29,8 @@ type collector struct {
 	rand    *rand.Rand
 	// forPoints says that it is no actor, and works for a scheduler (view.go).
 	forPoints bool
+	// allowsManyRecords is set for points once all nodes can read the format of that name.
+	allowsManyRecords bool
 	// withoutLogs is Next.WithoutLogs. stopLogs is nil until the logs are being read.
 	withoutLogs  bool
 	stopLogs     func()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )
 
@@ -92,6 +93,7 @@ func (c *collector) sendGroups(ctx actor.Context) {
 		c.sendLogs(ctx)
 	case c.sent == 0 && c.metadataRef != nil:
 		part := &Part{Snapshot: c.metadataRef, Data: c.metadataData, HasLogs: len(c.topicLogs()) > 0}
+		part.HasManyRecords = part.HasLogs && c.metadata.MinFeatureLevel() >= featurelevel.ManyRecords
 		c.metadataData = nil
 		c.sent++
 		c.emit(ctx, part, func() { c.sendGroups(ctx) })

@@ -4,16 +4,27 @@ import (
 	"context"
 	"errors"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/node/kafka/internal/budget"
 	"github.com/hupe1980/rivven-cluster/node/kafka/internal/cluster"
+	"github.com/hupe1980/rivven-cluster/node/kafka/internal/errcode"
 	"github.com/hupe1980/rivven-cluster/node/kafka/internal/records"
 )
 
+const (
+	// largeCost is claimed before a batch of more than 1 MiB is decompressed. It covers the buffer, and whatever a batch
+	// that is kept needs.
+	largeCost = budget.Batches / 2
+	// maxDecodingCost limits the memory for the events of one append. It is enough for 65,536 records with the most
+	// bytes, or for about 200,000 tiny ones.
+	maxDecodingCost = 24 << 20
+)
+
 // An intake checks the records of one batch, and puts them into an append in one of two forms: the batch as it came, or its
-// records as events. A large batch may also get parts, in case its log can't take it whole (large.go).
+// records as events. Either way the batch is one append, so it is stored all or nothing, and its offsets are consecutive.
 type intake struct {
 	*Handlers
 	ctx    context.Context
@@ -43,6 +54,18 @@ func (in *intake) run() error {
 	if errors.Is(err, records.ErrOverflow) {
 		return in.takeLarge()
 	}
+	return err
+}
+
+// takeLarge decompresses a batch again, into memory from the pool. Most large batches need far less, and give the rest
+// back at once.
+func (in *intake) takeLarge() error {
+	if err := in.awaitMemory(largeCost); err != nil {
+		return err
+	}
+	in.buffer = budget.NewBuffer(records.MaxLargeBytes + 1)[:records.MaxLargeBytes+1]
+	err := in.withPlain(in.take)
+	budget.Recycle(in.buffer) // it is nil if the append has kept it
 	return err
 }
 
@@ -76,18 +99,12 @@ func (in *intake) withPlain(use func(plain []byte, u *records.Unpacker) error) (
 	return use(plain, u)
 }
 
-// A plan says in which forms a batch goes into its append.
+// A plan says in which form a batch goes into its append.
 type plan struct {
 	records.Summary
-	// kept is the batch that consumers will get, or nil.
+	// kept is the batch that consumers will get. If it is nil, the append gets the records as events.
 	kept []byte
-	// decodes means that the append gets all records as events.
-	decodes bool
-	parts   []part
 }
-
-// needsPlain reports whether the append keeps the records without compression.
-func (p *plan) needsPlain() bool { return p.decodes || p.parts != nil }
 
 // size returns the most that the log counts for the whole batch.
 func (p *plan) size(plainBytes int) int {
@@ -102,36 +119,22 @@ func (p *plan) size(plainBytes int) int {
 
 // cost returns the memory that the append takes until it has ended.
 func (p *plan) cost(plainBytes int) int {
-	// The log's client makes a copy, and counts it without compression. It gets either the whole batch or one part at a time.
-	appending := p.size(plainBytes)
-	if p.decodes {
-		appending = p.DecodingCost()
+	if p.kept == nil {
+		return callCost + budget.BufferCost(plainBytes) + p.DecodingCost()
 	}
-	if p.parts != nil && !p.decodes { // the buffer below already counts the records without compression
-		appending = len(p.kept)
-	}
-	for _, part := range p.parts {
-		appending = max(appending, part.DecodingCost())
-	}
-	if p.needsPlain() {
-		appending += budget.BufferCost(plainBytes)
-	}
-	return callCost + budget.BufferCost(len(p.kept)) + appending
+	// The log's client makes a copy, and counts it without compression.
+	return callCost + budget.BufferCost(len(p.kept)) + p.size(plainBytes)
 }
 
 func (in *intake) plan(plain []byte, u *records.Unpacker) (p plan, err error) {
 	if p.Summary, err = records.Check(in.header, plain, &in.topic.Rules); err != nil {
 		return p, err
 	}
-	if p.FitsOneAppend() {
-		p.kept, err = in.keptForm(plain, u, p.Summary)
-	}
-	p.decodes = p.kept == nil && p.FitsOneAppend() && p.DecodingCost() <= maxDecodingCost
-	if !in.append.isIdempotent && (p.size(len(plain)) > records.MaxPlainBytes || !p.FitsOneAppend()) {
-		p.parts = splitRecords(plain, p.Summary)
-	}
-	if err == nil && p.kept == nil && !p.needsPlain() {
-		err = records.ErrBatchTooLarge
+	p.kept, err = in.keptForm(plain, u, p.Summary)
+	if err == nil && p.kept == nil && p.DecodingCost() > maxDecodingCost {
+		err = errcode.Refuse(kerr.MessageTooLarge, "the batch can't be stored as it came, and its %d records with their "+
+			"headers would take %d MiB to encode again, of at most %d: send smaller batches",
+			p.Count, p.DecodingCost()>>20+1, maxDecodingCost>>20)
 	}
 	return p, err
 }
@@ -150,8 +153,9 @@ func (in *intake) take(plain []byte, u *records.Unpacker) error {
 		return errMustWait
 	}
 	a.cost, a.recordCount, a.size, a.plainBytes = cost, p.Count, p.size(len(plain)), len(plain)
-	if p.needsPlain() {
+	if p.kept == nil {
 		a.plain = in.retain(plain)
+		a.records = records.Decode(a.plain, p.Summary)
 	}
 	switch {
 	case p.kept != nil:
@@ -162,10 +166,6 @@ func (in *intake) take(plain []byte, u *records.Unpacker) error {
 	default:
 		budget.Recycle(in.raw)
 	}
-	if p.decodes {
-		a.records = records.Decode(a.plain, p.Summary)
-	}
-	a.parts = p.parts
 	return nil
 }
 

@@ -31,7 +31,7 @@ const (
 )
 
 const (
-	// MaxPlainBytes limits the records of an ordinary batch without compression, and MaxLargeBytes those of a large one (produce/large.go).
+	// MaxPlainBytes limits the records of an ordinary batch without compression, and MaxLargeBytes those of a large one (produce/intake.go).
 	MaxPlainBytes, MaxLargeBytes = storage.MaxBytes, 16 << 20
 	// MaxBatchBytes limits a batch as it is sent, whatever max.message.bytes says, and a record without compression.
 	MaxBatchBytes = kafkabatch.MaxStored - KeptOverhead
@@ -51,7 +51,10 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 var (
 	// ErrBatchTooLarge is for a batch beyond the limits that no setting can raise.
-	ErrBatchTooLarge  = errcode.Refuse(kerr.MessageTooLarge, "a batch may have %d bytes, and %d MiB before compression; if its producer is idempotent, it may have %d records", MaxBatchBytes, MaxLargeBytes>>20, storage.MaxEvents)
+	ErrBatchTooLarge = errcode.Refuse(kerr.MessageTooLarge,
+		"a batch may have %d bytes as it is sent, %d MiB before compression, and %d records",
+		MaxBatchBytes, MaxLargeBytes>>20, kafkabatch.MaxRecords)
+
 	errHugeRecord     = errcode.Refuse(kerr.MessageTooLarge, "a record may have %d bytes before compression, and %d headers", MaxBatchBytes, maxHeaders)
 	errBadRecords     = errcode.Refuse(kerr.InvalidRecord, "the records of the batch are malformed")
 	errPlainTopic     = errcode.Refuse(kerr.InvalidRecord, "the topic stores no keys, headers or null values, because it was created without %s=true", RecordsSetting)
@@ -72,7 +75,7 @@ func ParseBatch(raw []byte) (b kmsg.RecordBatch, _ error) {
 		return b, errcode.Refuse(kerr.InvalidRecord, "a client can't write control records")
 	case b.Attributes&TransactionalFlag != 0 && b.ProducerID < 0:
 		return b, errcode.Refuse(kerr.InvalidRecord, "a transactional batch needs the id of its producer")
-	case b.NumRecords > MaxLargeBytes:
+	case b.NumRecords > kafkabatch.MaxRecords:
 		return b, ErrBatchTooLarge
 	case b.NumRecords < 1, b.ProducerID >= 0 && (b.FirstSequence < 0 || b.ProducerEpoch < 0):
 		return b, errBadRecords
@@ -94,13 +97,8 @@ type Summary struct {
 	IsRegular bool
 }
 
-// Emptied returns the summary of none of the records, to which those of a part can be added.
-func (s Summary) Emptied() Summary {
-	return Summary{FirstTime: s.FirstTime, dropsTimes: s.dropsTimes, addedBytes: s.addedBytes}
-}
-
-// With adds a reader's present record.
-func (s Summary) With(r *kafkabatch.Reader) Summary {
+// with adds a reader's present record.
+func (s Summary) with(r *kafkabatch.Reader) Summary {
 	millis := s.FirstTime + r.TimeDelta
 	s.IsRegular = s.IsRegular && int(r.OffsetDelta) == s.Count && millis >= 0
 	s.Latest = max(s.Latest, millis)
@@ -140,10 +138,14 @@ func Check(b *kmsg.RecordBatch, plain []byte, t *Rules) (Summary, error) {
 		if err := t.Times.check(s.FirstTime+r.TimeDelta, now); err != nil {
 			return s, err
 		}
-		s = s.With(&r)
+		s = s.with(&r)
 	}
 	if r.Err() != nil || s.Count != int(b.NumRecords) {
 		return s, errBadRecords
+	}
+	if s.EventBytes > kafkabatch.MaxEventBytes {
+		return s, errcode.Refuse(kerr.MessageTooLarge, "the batch has %d bytes once each record has its full time, and may have %d",
+			s.EventBytes, kafkabatch.MaxEventBytes)
 	}
 	s.IsRegular = s.IsRegular && !r.IsUnusual
 	return s, nil
@@ -178,9 +180,4 @@ func SealBatch(b *kmsg.RecordBatch) []byte {
 	raw := b.AppendTo(budget.NewBuffer(BatchHeaderBytes + len(b.Records)))
 	binary.BigEndian.PutUint32(raw[checksumEnd-4:], crc32.Checksum(raw[checksumEnd:], castagnoli))
 	return raw
-}
-
-// FitsOneAppend reports whether a log with large appends could take all the records at once.
-func (s Summary) FitsOneAppend() bool {
-	return s.Count <= storage.MaxEvents && s.EventBytes <= kafkabatch.MaxEventBytes
 }

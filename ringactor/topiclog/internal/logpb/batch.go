@@ -34,7 +34,7 @@ const MaxPark, LongPark = 10 * time.Second, 30 * time.Second
 // MaxBody is the largest size of a batch's events together with their lengths, which take at most three bytes on average.
 // MaxOrdinaryBody is that of a batch that isn't large; see [Batch.IsLarge].
 const (
-	MaxBody         = kafkabatch.MaxEventBytes + 3*storage.MaxEvents
+	MaxBody         = kafkabatch.MaxEventBytes + 3*kafkabatch.MaxRecords
 	MaxOrdinaryBody = storage.MaxBytes + 3*storage.MaxEvents
 )
 
@@ -134,11 +134,16 @@ func (x *Batch) Weight() int {
 	return max(size, len(x.Events))
 }
 
-// IsLarge reports whether the events exceed [storage.MaxBytes]. Only Kafka's clients write such batches. An app's own storage
-// is promised none, and releases up to 0.11 take them for damage.
+// HasManyEvents reports whether the batch has more than [storage.MaxEvents]. Releases up to 0.12 take it for damage.
+func (x *Batch) HasManyEvents() bool { return x.GetCount() > storage.MaxEvents }
+
+// IsLarge reports whether the events exceed [storage.MaxBytes] or [storage.MaxEvents]. Only Kafka's clients write such
+// batches. An app's own storage is promised none, and releases up to 0.11 take them for damage.
 func (x *Batch) IsLarge() bool {
 	// The weight includes one to three bytes for the length of each event. [WrapKafka] always counts three.
 	switch weight, count := x.Weight(), int(x.GetCount()); {
+	case x.HasManyEvents():
+		return true
 	case weight-count <= storage.MaxBytes:
 		return false
 	case weight-3*count > storage.MaxBytes:
@@ -155,7 +160,7 @@ var errMalformed = errors.New("the events of a batch are malformed, or exceed it
 
 // plain returns the body without compression, in buffer if that is needed and large enough.
 func (x *Batch) plain(buffer []byte) ([]byte, error) {
-	if x.Weight() > MaxBody || x.GetCount() > storage.MaxEvents || int(x.GetCount()) > x.Weight() {
+	if x.Weight() > MaxBody || x.GetCount() > kafkabatch.MaxRecords || int(x.GetCount()) > x.Weight() {
 		return nil, errMalformed
 	}
 	if !x.GetCompressed() {

@@ -49,7 +49,7 @@ func FuzzCompressed(f *testing.F) {
 			t.Fatalf("Check says %v, and Unpack %v", checked, err)
 		}
 		size := len(bytes.Join(batch.Events, nil))
-		if err == nil && !packed.IsKafka() && packed.IsLarge() != (size > storage.MaxBytes) {
+		if err == nil && !packed.IsKafka() && packed.IsLarge() != (size > storage.MaxBytes || count > storage.MaxEvents) {
 			t.Fatalf("%d events with %d bytes count as large: %t", count, size, packed.IsLarge())
 		}
 		if err == nil && (size > min(kafkabatch.MaxEventBytes, packed.Weight()) || len(batch.Events) != int(count)) {

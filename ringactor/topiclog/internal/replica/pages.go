@@ -18,6 +18,7 @@ var errMustGrow = errors.New("the next batch is larger than the page")
 
 // pageOf returns a reader's next events, as far as they are consecutive, below high and within maxBytes, but
 // at least one. Whole batches stay as they are. Only the first may have to be cut, and is then also returned unpacked.
+// A page has at most storage.MaxEvents, except for one of Kafka's batches that its reader doesn't unpack.
 func pageOf(batches []*logpb.Batch, q query, high uint64) (page []*logpb.Batch, cut *cutBatch, _ error) {
 	from, maxBytes := q.from.Offset, q.maxBytes
 	for _, b := range batches {
@@ -35,7 +36,7 @@ func pageOf(batches []*logpb.Batch, q query, high uint64) (page []*logpb.Batch, 
 		if !fits && q.canGrow {
 			return nil, nil, errMustGrow
 		}
-		if b.Offset < from || !fits {
+		if b.Offset < from || !fits || b.HasManyEvents() && !q.keeps(b) {
 			plain, err := b.Unpack()
 			if err != nil {
 				return nil, nil, err
@@ -50,11 +51,14 @@ func pageOf(batches []*logpb.Batch, q query, high uint64) (page []*logpb.Batch, 
 	return page, cut, nil
 }
 
-// mustCut reports whether a batch is too large even for a full page. Kafka's consumers take any batch as its producer has sent it.
-func (q query) mustCut(b *logpb.Batch) bool { return !(q.keepsKafka && b.IsKafka()) && b.IsLarge() }
+// keeps reports whether the reader takes a batch as its producer has sent it, as Kafka's consumers do at any size.
+func (q query) keeps(b *logpb.Batch) bool { return q.keepsKafka && b.IsKafka() }
+
+// mustCut reports whether a batch is too large even for a full page.
+func (q query) mustCut(b *logpb.Batch) bool { return !q.keeps(b) && b.IsLarge() }
 
 // isHeavy reports whether unpacking a batch takes much memory and time.
-func isHeavy(b *logpb.Batch) bool { return b.Weight() > logpb.MaxOrdinaryBody }
+func isHeavy(b *logpb.Batch) bool { return b.Weight() > logpb.MaxOrdinaryBody || b.HasManyEvents() }
 
 // cutBatch is a batch that was unpacked to be cut, or a part of one.
 type cutBatch struct {
@@ -62,9 +66,10 @@ type cutBatch struct {
 	wasCompressed bool
 }
 
-// part returns at least one of the events.
+// part returns at least one of the events, and at most storage.MaxEvents.
 func (b cutBatch) part(from uint64, maxBytes int) cutBatch {
 	events, count := b.Events[from-b.Offset:], 0
+	events = events[:min(len(events), storage.MaxEvents)]
 	for ; count < len(events) && (maxBytes >= len(events[count]) || count == 0); count++ {
 		maxBytes -= max(len(events[count]), 1)
 	}

@@ -21,8 +21,8 @@ const (
 //
 // At its limit it shortens rests instead of evicting them. Readers take turns, so each would evict the rest that is needed next.
 type rests struct {
-	// unpacking lets a node cut only one large batch at a time, because that takes up to three times 17 MiB. Its holder
-	// never waits for a disk, so a simulation finds it free.
+	// unpacking lets a node cut only one large batch at a time, because that takes up to three times 17 MiB, and 48 MiB
+	// more for a million events. Its holder never waits for a disk, so a simulation finds it free.
 	unpacking sync.Mutex
 
 	// mu guards the fields below, and those of each rest. The events themselves never change.

@@ -145,7 +145,8 @@ func (l ownLog) AppendPacked(ctx context.Context, packed []*logpb.Batch) error {
 		var batches []storage.Batch
 		for size := 0; len(packed) > 0 && size < maxUnpacked; packed = packed[1:] {
 			if packed[0].IsLarge() {
-				return fmt.Errorf("the leader's log has a batch of more than 1 MiB, which this storage can't copy: trim the log up to offset %d", packed[0].End().Offset)
+				return fmt.Errorf("the leader's log has a batch of more than 1 MiB or 65,536 events, "+
+					"which this storage can't copy: trim the log up to offset %d", packed[0].End().Offset)
 			}
 			b, err := packed[0].Unpack()
 			if err != nil {

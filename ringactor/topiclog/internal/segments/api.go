@@ -185,7 +185,7 @@ func (l *log) Settle(ctx context.Context, safe uint64) (status Status, _ error) 
 
 // tryUpgrade reports whether the log has version 2 afterwards. It is for what the log can also do without.
 func (l *log) tryUpgrade(ctx context.Context) (bool, error) {
-	if err := l.upgrade(ctx, false); err != nil && !errors.Is(err, ErrFull) {
+	if err := l.upgrade(ctx, ordinaryBatches); err != nil && !errors.Is(err, ErrFull) {
 		return false, err
 	}
 	return l.state.isVersion2(), nil

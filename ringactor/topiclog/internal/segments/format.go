@@ -4,11 +4,11 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"slices"
+	"strconv"
 
 	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
-	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
 // The stored format. The last two characters of a magic are its version. Numbers are little-endian.
@@ -24,13 +24,8 @@ const (
 	undecidedMagic = "RVTTXN01"
 	brokerMagic    = "events1\n" // of the example broker, whose files are refused
 
-	// A log with records has recordsDigit in place of the 0 in these magics, as in RVTLOG12, and is otherwise the same.
-	// Older releases refuse it, because they would pass its events off as plain ones.
-	recordsDigit, recordsDigitAt = "1", 6
-	// It has kafkaDigit instead once it may contain Kafka's batches, which release 0.10 would take for damage.
-	kafkaDigit = "2"
-	// Release 0.11 would do the same with a large batch. From the first one on, a log has largeDigit, or plainLargeDigit without records.
-	largeDigit, plainLargeDigit = "3", "4"
+	// variantAt is the index of the digit by which a head's magic tells its variant.
+	variantAt = 6
 
 	slotSize          = 512
 	headSize          = 2 * slotSize
@@ -43,6 +38,64 @@ const (
 
 	flagCut, flagSettled, flagJournaled = 1, 2, 4
 )
+
+// batchFormat says which batches a log may contain. Each format includes the earlier ones, and a log never goes back.
+type batchFormat uint8
+
+const (
+	ordinaryBatches batchFormat = iota
+	kafkaBatches                // from release 0.11 on; the log may also have a file with its records' times
+	largeBatches                // from 0.12 on: more than 1 MiB
+	manyEvents                  // from 0.13 on: more than 65,536 events
+)
+
+// formatFor returns the format that some batches need because of their size.
+func formatFor(batches []*logpb.Batch) batchFormat {
+	switch {
+	case slices.ContainsFunc(batches, (*logpb.Batch).HasManyEvents):
+		return manyEvents
+	case slices.ContainsFunc(batches, (*logpb.Batch).IsLarge):
+		return largeBatches
+	}
+	return ordinaryBatches
+}
+
+// variant is what a head's magic says beside the version of its fields. A release refuses a variant that it doesn't
+// know, and so never passes a record off as a plain event, or takes a newer batch for damage.
+type variant struct {
+	// hasRecords repeats what the topic's id says.
+	hasRecords bool
+	batches    batchFormat
+}
+
+// variants has each variant at the index of its digit. So a log with records and large batches has RVTLOG32 in place
+// of RVTLOG02.
+var variants = [...]variant{
+	0: {false, ordinaryBatches},
+	1: {true, ordinaryBatches},
+	2: {true, kafkaBatches},
+	3: {true, largeBatches},
+	4: {false, largeBatches},
+	5: {true, manyEvents},
+	6: {false, manyEvents},
+}
+
+// magic returns this variant of a head's magic.
+func (v variant) magic(plain string) string {
+	digit := max(slices.Index(variants[:], v), 0) // only records can be in Kafka's batches
+	return plain[:variantAt] + strconv.Itoa(digit) + plain[variantAt+1:]
+}
+
+// variantOf returns the first variant for a magic that it doesn't know.
+func variantOf(magic []byte) variant {
+	if len(magic) <= variantAt || int(magic[variantAt]-'0') >= len(variants) {
+		return variant{}
+	}
+	return variants[magic[variantAt]-'0']
+}
+
+// hasTimes reports whether the log notes the times of its records.
+func (v variant) hasTimes() bool { return v.hasRecords && v.batches >= kafkaBatches }
 
 // layout says how a frame's body is encoded. It is stored in the highest byte of the number of events.
 type layout uint8
@@ -82,12 +135,7 @@ type state struct {
 	cut bool
 	// settled means that both slots have been synced, and differ at most in check, synced and run.
 	settled bool
-	// hasRecords repeats what the topic's id says.
-	hasRecords bool
-	// allowsKafka means that a log with records may contain Kafka's batches, and have a file with its records' times.
-	allowsKafka bool
-	// allowsLarge means that the log may contain large batches. In a log with records it implies allowsKafka.
-	allowsLarge bool
+	variant
 
 	// The remaining fields belong to version 2. saves counts the changes of the state, and is 0 in version 1.
 	saves uint64
@@ -112,34 +160,6 @@ type extent struct {
 }
 
 func (s *state) isVersion2() bool { return s.saves > 0 }
-
-// magic returns the variant of a head's magic that this state has.
-func (s *state) magic(plain string) string {
-	digit := plain[recordsDigitAt : recordsDigitAt+1]
-	switch {
-	case s.allowsLarge && s.hasRecords:
-		digit = largeDigit
-	case s.allowsLarge:
-		digit = plainLargeDigit
-	case s.allowsKafka:
-		digit = kafkaDigit
-	case s.hasRecords:
-		digit = recordsDigit
-	}
-	return plain[:recordsDigitAt] + digit + plain[recordsDigitAt+1:]
-}
-
-// variantOf returns a state with only what the variant of a magic says.
-func variantOf(magic []byte) (s state) {
-	if len(magic) <= recordsDigitAt {
-		return s
-	}
-	digit := string(magic[recordsDigitAt])
-	s.allowsLarge = digit == largeDigit || digit == plainLargeDigit
-	s.allowsKafka = digit == largeDigit || digit == kafkaDigit
-	s.hasRecords = s.allowsKafka || digit == recordsDigit
-	return s
-}
 
 // isKnownHeadMagic reports whether this program can read a head with that magic.
 func isKnownHeadMagic(magic string) bool {
@@ -205,7 +225,7 @@ func decodeCursor(f []uint64) cursor {
 func decodeState(data []byte) (s state, ok bool) {
 	var f [24]uint64
 	isVersion3, size := false, stateSize2
-	s = variantOf(data)
+	s.variant = variantOf(data)
 	switch {
 	case decodeRecord(data, s.magic(headMagic4), f[:]):
 		isVersion3, size = f[15]&flagJournaled != 0, stateSize4
@@ -219,7 +239,7 @@ func decodeState(data []byte) (s state, ok bool) {
 		start: decodeCursor(f[7:]), check: decodeCursor(f[10:]), synced: int64(f[13]), run: uint32(f[14]),
 		cut: f[15]&flagCut != 0, settled: f[15]&flagSettled != 0, journaled: f[15]&flagJournaled != 0,
 		isVersion3: isVersion3, saves: f[16], safe: f[17], memo: extent{int64(f[18]), int64(f[19]), uint32(f[20])},
-		trimmed: decodeCursor(f[21:]), hasRecords: s.hasRecords, allowsKafka: s.allowsKafka, allowsLarge: s.allowsLarge,
+		trimmed: decodeCursor(f[21:]), variant: s.variant,
 	}
 	if s.isVersion2() {
 		s.landmarks = decodeLandmarks(data, size)
@@ -324,7 +344,8 @@ func decodeFrame(data []byte, salt uint64, pos int64) (f frame, ok bool) {
 		size, _ := binary.Uvarint(data[frameHeaderSize:])
 		f.weight = max(f.bodySize, f.count, uint32(min(size, logpb.MaxBody)))
 	}
-	return f, f.layout <= compressed && f.count <= storage.MaxEvents && f.count <= f.weight && f.bodySize <= kafkabatch.MaxStored
+	isInLimits := f.count <= kafkabatch.MaxRecords && f.count <= f.weight && f.bodySize <= kafkabatch.MaxStored
+	return f, f.layout <= compressed && isInLimits
 }
 
 // isIntact checks the body of a frame. data has all of the frame's bytes.

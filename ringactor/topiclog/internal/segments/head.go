@@ -65,8 +65,8 @@ func (l *log) load(ctx context.Context) (s state, _ headCondition, _ error) {
 	case hasOlder:
 		return older, headUnsettled, nil
 	case magic != "" && !isKnownHeadMagic(magic):
-		return s, 0, fmt.Errorf("%s has the format %s, and this program knows only those up to %s: run the newer version that has written it",
-			l.volume.describe(l.head), magic, headMagic4)
+		return s, 0, fmt.Errorf("%s has the format %s, which this program doesn't know: "+
+			"run the newer version that has written it", l.volume.describe(l.head), magic)
 	case string(data[:len(brokerMagic)]) == brokerMagic:
 		return s, 0, brokersFile(l.volume.describe(l.head))
 	case errors.Is(headErr, fs.ErrNotExist):
@@ -86,21 +86,24 @@ func (l *log) restoreSlots(ctx context.Context) error {
 	return l.writeSlots(ctx)
 }
 
-// upgrade turns a log of version 1 into one of version 2, and prepares it for Kafka's batches and for large ones.
-// Its frames stay as they are. Errors: [ErrFull].
-func (l *log) upgrade(ctx context.Context, needsLarge bool) error {
-	allowsLarge := l.state.allowsLarge || needsLarge
-	allowsKafka := l.state.allowsKafka || l.state.hasRecords
+// upgrade turns a log of version 1 into one of version 2, and prepares it for a format of batches. A log with records
+// is always prepared for Kafka's. Its frames stay as they are. Errors: [ErrFull].
+func (l *log) upgrade(ctx context.Context, batches batchFormat) error {
+	batches = max(batches, l.state.batches)
+	if l.state.hasRecords {
+		batches = max(batches, kafkaBatches)
+	}
 	if l.state.isVersion2() {
-		if l.state.allowsKafka == allowsKafka && l.state.allowsLarge == allowsLarge {
+		if l.state.batches == batches {
 			return nil
 		}
-		l.state.allowsKafka, l.state.allowsLarge = allowsKafka, allowsLarge
+		l.state.batches = batches
 		return l.save(ctx)
 	}
 	next, data := l.state, make([]byte, headSize)
-	next.saves, next.settled = 1, false
-	next.allowsKafka, next.allowsLarge = allowsKafka, allowsLarge
+	next.saves = 1
+	next.settled = false
+	next.batches = batches
 	copy(data, next.encode())
 	err := l.files.Create(ctx, l.stateName())
 	if err == nil {

@@ -169,7 +169,7 @@ func (l *log) prepareFor(ctx context.Context, end topic.Position, batches []*log
 		return err
 	}
 	if slices.ContainsFunc(batches, func(b *logpb.Batch) bool { return b.Count > 0 || b.Compressed || b.Skip > 0 }) {
-		return l.upgrade(ctx, slices.ContainsFunc(batches, (*logpb.Batch).IsLarge))
+		return l.upgrade(ctx, formatFor(batches))
 	}
 	return nil
 }
@@ -177,8 +177,10 @@ func (l *log) prepareFor(ctx context.Context, end topic.Position, batches []*log
 func checkBatches(end topic.Position, batches []*logpb.Batch) error {
 	for _, b := range batches {
 		// Only the leader unpacks a compressed body to check it.
-		if b.Count > storage.MaxEvents || b.Weight() > logpb.MaxBody || len(b.Events) > kafkabatch.MaxStored || !b.Compressed && b.Check() != nil {
-			return fmt.Errorf("a batch has %d events in %d bytes, want at most %d with %d", b.Count, b.Weight(), storage.MaxEvents, kafkabatch.MaxEventBytes)
+		isTooLarge := b.Count > kafkabatch.MaxRecords || b.Weight() > logpb.MaxBody || len(b.Events) > kafkabatch.MaxStored
+		if isTooLarge || !b.Compressed && b.Check() != nil {
+			return fmt.Errorf("a batch has %d events in %d bytes, want at most %d with %d",
+				b.Count, b.Weight(), kafkabatch.MaxRecords, kafkabatch.MaxEventBytes)
 		}
 		if b.Skip < 0 || b.Offset < end.Offset || b.Offset > end.Offset && b.Skip == 0 || storage.Compare(b.End(), end) <= 0 {
 			return fmt.Errorf("a batch from offset %d to %+v can't follow %+v", b.Offset, b.End(), end)

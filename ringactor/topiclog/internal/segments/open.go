@@ -38,7 +38,7 @@ func (l *log) open(ctx context.Context, key topic.Key, newID topic.ID, seen bool
 		if err := l.clear(ctx, found, seen); err != nil {
 			return err
 		}
-		l.state, l.checkpoint = state{id: newID, salt: l.store.salt(newID), hasRecords: s.hasRecords}, 0
+		l.state, l.checkpoint = state{id: newID, salt: l.store.salt(newID), variant: variant{hasRecords: s.hasRecords}}, 0
 		l.segments = []segment{l.headSegment()}
 		l.writers.isNewLog = true
 		err = l.create(ctx, found)

@@ -53,7 +53,7 @@ func (l *log) timesName() string { return l.prefix + timesSuffix }
 
 // noteTimes is called with batches that were just written after a position.
 func (l *log) noteTimes(ctx context.Context, after topic.Position, batches []*logpb.Batch) {
-	if !l.state.allowsKafka {
+	if !l.state.hasTimes() {
 		return
 	}
 	if l.newest.end != after || l.newest.weight == 0 { // the log was opened, truncated or reset, or has a gap
@@ -70,7 +70,7 @@ func (l *log) noteTimes(ctx context.Context, after topic.Position, batches []*lo
 
 // saveStretch ignores errors, because they only cost a later search some reading.
 func (l *log) saveStretch(ctx context.Context, s stretch) {
-	if !l.state.allowsKafka || l.room.Full() {
+	if !l.state.hasTimes() || l.room.Full() {
 		return
 	}
 	size, err := l.files.size(ctx, l.timesName())

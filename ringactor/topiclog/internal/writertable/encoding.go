@@ -5,8 +5,8 @@ import (
 	"errors"
 	"math"
 
+	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
-	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
 // version begins an encoded table, which is stored and also sent to other replicas. All its numbers are varints.
@@ -119,7 +119,8 @@ func (d *decoder) writers(t *Table, q *queue, limit int) {
 	for range d.upTo(limit) {
 		w := &writer{id: d.number(), since: d.position()}
 		for range d.upTo(StampsPerWriter) {
-			w.stamps = append(w.stamps, Stamp{Sequence: d.number(), At: d.position(), Events: uint32(d.upTo(storage.MaxEvents))})
+			stamp := Stamp{Sequence: d.number(), At: d.position(), Events: uint32(d.upTo(kafkabatch.MaxRecords))}
+			w.stamps = append(w.stamps, stamp)
 		}
 		if d.failed || t.writers[w.id] != nil || isAfter(w.end(), t.through) {
 			d.failed = true
