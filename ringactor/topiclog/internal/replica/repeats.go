@@ -28,7 +28,7 @@ const batchOverhead = 128
 // It is called only between two jobs, when the table contains all batches that were placed.
 func (ws *writes) recall(ctx actor.Context) *job {
 	l, first := ws.l, len(ws.queued)
-	if first == 0 || !l.keepsWriters() {
+	if first == 0 || !l.disk.isFiles {
 		return nil
 	}
 	for first > 0 && !ws.queued[first-1].isRecalled {

@@ -67,7 +67,7 @@ func (ts *transactions) before(ctx actor.Context, end uint64) *logpb.Undecided {
 // nextJob saves the table, if that is due.
 func (ts *transactions) nextJob(actor.Context) *job {
 	r := ts.r
-	if ts.table == nil || !r.disk.isFiles || r.level() < featurelevel.UndecidedTables {
+	if ts.table == nil || !r.disk.isFiles || r.node.view.Table().Level < featurelevel.UndecidedTables {
 		return nil
 	}
 	data, isDue := ts.table.Encode(r.disk.end.Offset, r.disk.Bytes)
