@@ -57,6 +57,7 @@ type options struct {
 	logLevel   *zap.AtomicLevel             // nil: the node can't change it
 	recentLog  func() []byte                // set by install, if logLevel is
 
+	hasOwnStorage  bool // see WithStorage
 	snapshotBySize bool // see raftactor.Config; only StartRaft sets it
 }
 
@@ -146,6 +147,7 @@ func WithKinds(kinds ...ringactor.Kind) Option {
 // in memory then, except on the disks of the test kit.
 func WithStorage(open func(Config, actors.Env) (Storage, error)) Option {
 	return func(o *options) {
+		o.hasOwnStorage = true
 		o.storage = func(cfg Config, env actors.Env, m actors.Metrics) (Storage, error) {
 			s, err := open(cfg, env)
 			if simulated, ok := s.Files.(simulatedFiles); ok {

@@ -19,6 +19,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/internal/backup"
 	"github.com/hupe1980/rivven-cluster/node/internal/joining"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafkalink"
+	"github.com/hupe1980/rivven-cluster/node/internal/releases"
 	"github.com/hupe1980/rivven-cluster/node/internal/repair"
 	"github.com/hupe1980/rivven-cluster/node/internal/swimwiring"
 	"github.com/hupe1980/rivven-cluster/node/internal/wiring"
@@ -45,6 +46,8 @@ type root struct {
 	history          *events.History  // for the admin API; nil without it
 	members          membership.View
 	generations      *joining.Generations // generations of the peers' data directories
+	releases         releases.Gate
+	isNew            bool // the data directory belonged to no cluster at the start
 	refusals, loads  *eventstream.Subscription
 	clusterMembers   *actors.Members // nodes whose messages are accepted; nil without a Raft group: then every node with a certificate is accepted
 	drainingNodes    actors.Members  // as the metadata says
@@ -141,8 +144,11 @@ func (r *root) start(ctx actor.Context) {
 	nodeview.RosterOf(n.System()).Clear()
 	n.early.Hold(n.system.Metrics(), r.lateActors()...)
 	r.loads = n.system.EventStream.Subscribe(func(event any) {
-		if _, ok := event.(nodeview.Loaded); ok { // the partition manager would refuse requests before
+		switch event := event.(type) {
+		case nodeview.Loaded: // the partition manager would refuse requests before
 			n.early.Release(actors.NameRing)
+		case nodeview.LevelFixed:
+			r.fixLevel(event.Level)
 		}
 	})
 	if err := r.open(ctx); err != nil {
@@ -178,6 +184,8 @@ func (r *root) lateActors() (ids []string) {
 // forms or joins one, and onReady builds the second half.
 func (r *root) open(ctx actor.Context) error {
 	for _, step := range []func(actor.Context) error{
+		// Opening the data directory changes it, so a node that has to go back to its old program must know that first.
+		r.checkCluster,
 		// The data directory has the identity with which the remote introduces this node.
 		r.openStorage,
 		// No actor may run before the remote has set the system's address, which protoactor reads without a lock.
@@ -282,6 +290,7 @@ func (r *root) onMembershipEvent(ctx actor.Context, event any) {
 	case *membership.Snapshot:
 		r.members.Apply(event)
 		for _, m := range r.members.Sorted() {
+			r.judgeRelease(ctx, m)
 			swimwiring.SendLiveness(ctx, r.node.cfg.ID, m)
 			r.crashes.hear(ctx, m)
 		}
@@ -291,6 +300,7 @@ func (r *root) onMembershipEvent(ctx actor.Context, event any) {
 		}
 	case *membership.Joined, *membership.Updated, *membership.Recovered, *membership.Died, *membership.Left:
 		if m := r.members.Apply(event); m != nil {
+			r.judgeRelease(ctx, m)
 			swimwiring.SendLiveness(ctx, r.node.cfg.ID, m)
 			r.crashes.hear(ctx, m)
 			r.quorum.schedule(ctx)

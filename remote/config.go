@@ -41,6 +41,7 @@ type Config struct {
 	transport     transport.Transport
 	reserved      []delivery.ReservedName
 	checkOutdated func(*actors.PeerInfo) error
+	checkRelease  func(*actors.PeerInfo) (bool, error)
 	members       *actors.Members
 	kinds         map[string]*actor.Props
 	serializers   []wire.NamedSerializer
@@ -163,6 +164,14 @@ func WithReserved(name string, types ...proto.Message) ConfigOption {
 // from several goroutines and must not block.
 func WithOutdatedCheck(check func(*actors.PeerInfo) error) ConfigOption {
 	return func(c *Config) { c.checkOutdated = check }
+}
+
+// WithReleaseCheck sets a function that judges the peers that run an earlier release. An error closes the connection with
+// transport.CodeTooOld and the error's text. Until the function accepts a peer, the two nodes' reserved actors exchange no
+// messages, except for the membership and bootstrap. The function is called for every Hello and every message of such a
+// peer, from several goroutines, and must not block. Send [CheckReleases] when it begins to refuse a peer.
+func WithReleaseCheck(check func(*actors.PeerInfo) (isAccepted bool, refusal error)) ConfigOption {
+	return func(c *Config) { c.checkRelease = check }
 }
 
 // WithMembers restricts the peers that are not in the set, or belong to no cluster: they may send messages only to the actor "bootstrap"

@@ -148,6 +148,8 @@ func (m *manager) onRequest(ctx actor.Context, message any) {
 	case *actors.SetBlocked:
 		m.core.blockList.setCluster(msg.Nodes)
 		m.onMoreBlocked(ctx)
+	case *CheckReleases:
+		m.onCheckReleases(ctx)
 	case *Drain:
 		m.onDrain(ctx, msg)
 	case *drainTimeout:
@@ -361,6 +363,15 @@ func (m *manager) changeSelf(ctx actor.Context, self *actors.PeerInfo) {
 	for _, p := range m.core.Peers.All() {
 		if pid := m.sessions[p]; pid != nil {
 			ctx.Send(pid, &session.SelfChanged{})
+		}
+	}
+}
+
+// onCheckReleases leaves the check to the sessions, which know which process each connection belongs to.
+func (m *manager) onCheckReleases(ctx actor.Context) {
+	for _, p := range m.core.Peers.All() {
+		if pid := m.sessions[p]; pid != nil {
+			ctx.Send(pid, &session.CheckRelease{})
 		}
 	}
 }

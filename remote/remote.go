@@ -162,6 +162,9 @@ type Drain struct{ Timeout time.Duration }
 // Drained answers [Drain]. Unacknowledged is the number of peers that didn't acknowledge in time.
 type Drained struct{ Peers, Unacknowledged int }
 
+// CheckReleases asks the actor "remote" to close the connections that the function of [WithReleaseCheck] now refuses. Local message.
+type CheckReleases struct{}
+
 // Resolve returns the node at an address, host:port or id@host:port. ctx limits the wait.
 func (r *Remote) Resolve(ctx context.Context, address string) (*actors.PeerInfo, error) {
 	if r.core == nil {

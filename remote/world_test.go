@@ -219,6 +219,7 @@ type memTransport struct {
 	conns   []*memConn
 	down    bool
 	dials   int
+	isOlder bool // its Hellos announce only wire version 1
 	// onListen runs while the endpoints are open and their addresses not yet known.
 	onListen func()
 }
@@ -293,6 +294,9 @@ func (c *memConn) NodeID() uint64       { return c.node }
 func (c *memConn) RemoteAddr() string   { return c.other.t.address }
 
 func (c *memConn) SendConnMessage(frame []byte) {
+	if c.t.isOlder {
+		frame = asOlderRelease(frame)
+	}
 	c.t.w.after(c.t.w.latency, func() {
 		switch {
 		case c.other.forgotten:

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/status/finding"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
@@ -116,6 +117,10 @@ func checkNodes(f Facts) []client.Finding {
 	}
 	var out []client.Finding
 	for _, n := range f.Nodes {
+		if n.isTooOld() {
+			out = append(out, tooOld(&n, holds[n.ID])...)
+			continue
+		}
 		if n.State == client.StateAlive && n.Replica == nil && (n.Registered || n.Voter) { // the membership notices a killed process after some seconds
 			out = append(out, one(client.CauseNodeDown, []uint64{n.ID},
 				`ask again in ten seconds; if it is still listed as alive, other nodes can reach it, so find the broken link with "rivven-node peers"`,
@@ -221,7 +226,7 @@ func checkVersions(f Facts) []client.Finding {
 		}
 		slices.Sort(behind)
 		return one(client.CauseVersionSkew, behind, fmt.Sprintf("upgrade %s", plural.Nodes(behind)),
-			"%s can't apply the commands of feature level %d yet, so the cluster uses level %d", plural.Nodes(behind), newest, oldest)
+			"%s can't apply the commands of feature level %d yet, so the cluster uses level %d", plural.Nodes(behind), newest, max(oldest, featurelevel.Floor))
 	}
 	if len(versions) < 2 {
 		return nil

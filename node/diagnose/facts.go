@@ -49,6 +49,8 @@ type Node struct {
 
 	// OtherCluster is true if the last connection to the node was refused for its cluster id.
 	OtherCluster bool
+	// TooOld is true if the last connection to the node was refused for its release.
+	TooOld bool
 
 	// These come from the metadata.
 	Registered bool
@@ -59,7 +61,7 @@ type Node struct {
 	Weight     uint32
 	Kinds      []string // that the node runs, in ascending order
 
-	// These are announced to the membership. Empty and 0 mean unknown.
+	// These are announced to the membership. Without that, the level is the registered one. Empty and 0 mean unknown.
 	Version      string
 	FeatureLevel uint32
 

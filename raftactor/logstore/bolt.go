@@ -87,6 +87,7 @@ type bolt struct {
 	index    *index
 	pending  pendingRecords
 	identity Identity
+	level    atomic.Uint32 // the recorded feature level, or 0
 
 	reading sync.RWMutex  // shared by the readers of the database, for the time of their transactions
 	damaged atomic.Uint64 // the newest segment in which a read may have met damage; 0: none
@@ -141,6 +142,7 @@ func openLocked(dir string, opts BoltOptions) (*bolt, error) {
 	}
 	s := &bolt{dir: dir, opts: opts, index: found.index, identity: found.identity, entrySize: entrySize,
 		queue: jobQueue{notify: func(Completion) {}, wake: make(chan struct{}, 1)}, done: make(chan struct{})}
+	s.level.Store(found.level)
 	s.identity.PreviousGeneration = found.identity.Generation
 	s.identity.Generation = max(found.identity.Generation+1, opts.NowMs)
 	err = s.openJournal(found)

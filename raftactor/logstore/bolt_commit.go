@@ -20,12 +20,13 @@ const maxRecord = 256 << 10
 // fullDiskDivisor is the factor by which segments are smaller while the disk is full.
 const fullDiskDivisor = 16
 
-// boltJob is a Submit, a SetIdentity or a WipeStep.
+// boltJob is a Submit, a SetIdentity, a RecordLevel or a WipeStep.
 type boltJob struct {
 	batch      []GroupWrite
 	seq        uint64
 	notify     func(Completion)
 	identity   *Identity
+	features   *features
 	generation uint64 // to begin, if not 0
 	reply      chan error
 	direct     bool // write to the database
@@ -246,6 +247,9 @@ func (s *bolt) write(job *boltJob) ([]Refused, error) {
 	if job.generation != 0 {
 		return nil, s.raiseGeneration(job.generation)
 	}
+	if job.features != nil {
+		return nil, s.recordFeatures(job)
+	}
 	if job.identity != nil {
 		if err := s.identity.admits(*job.identity); err != nil {
 			return nil, fmt.Errorf("%w: %w", errIdentity, err)
@@ -347,6 +351,7 @@ func (s *bolt) commitToDatabase(job *boltJob, batch *recordBatch, shrinks bool) 
 	s.w.full = s.w.space.Full
 	t := s.newTransaction(batch)
 	t.identity = job.identity
+	t.features = job.features
 	if err := t.run(s.db, s.w.commit); err != nil {
 		return nil, err
 	}

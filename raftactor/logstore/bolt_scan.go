@@ -22,15 +22,19 @@ import (
 //
 // While the store is open, and after a crash, the database may need the journal. Then it has the key "journal" too, the number of the last frame that the
 // database contains, and format 2, because older versions would ignore the journal. A store that was closed has format 1.
+//
+// A database with the key "features" has format 3 instead of either. The releases up to 0.12 ignore that key, but refuse the format.
 const (
 	completeFormat = 1
 	journalFormat  = 2
+	featuresFormat = 3
 	smallRecord    = 2048
 )
 
 // These names are part of the stored format. Never change them.
 var (
 	metaBucket  = []byte("meta")
+	featuresKey = []byte("features")
 	formatKey   = []byte("format")
 	identityKey = []byte("identity")
 	extentKey   = []byte("extent")
@@ -98,6 +102,7 @@ func decodeIdentity(body []byte) (Identity, error) {
 type fileScan struct {
 	index     *index
 	identity  Identity
+	level     uint32 // the recorded feature level, or 0
 	tail      extent
 	journaled uint64 // last frame of the journal that the database contains
 	found     map[string]bool
@@ -169,12 +174,15 @@ func (s *fileScan) meta(key, value []byte, bucket bool) error {
 	}
 	s.found[string(key)] = true
 	switch string(key) {
+	case string(featuresKey):
+		s.level, err = checkFeatures(body)
+		return err
 	case string(formatKey):
 		if len(body) != 4 {
 			return pageDamage("the format is malformed")
 		}
-		if format := binary.BigEndian.Uint32(body); format > journalFormat {
-			return fmt.Errorf("%w: format %d, this version reads up to %d: run the version that wrote it, or a newer one", ErrNewerFormat, format, journalFormat)
+		if format := binary.BigEndian.Uint32(body); format > featuresFormat {
+			return fmt.Errorf("%w: format %d, this version reads up to %d: run the version that wrote it, or a newer one", ErrNewerFormat, format, featuresFormat)
 		}
 	case string(identityKey):
 		s.identity, err = decodeIdentity(body)

@@ -133,12 +133,12 @@ func TestBoltRefusesWhatIsNotItsOwn(t *testing.T) {
 		t.Fatal(err)
 	}
 	err = db.Update(func(tx *bbolt.Tx) error {
-		return tx.Bucket(metaBucket).Put(formatKey, sealMeta([]byte{0, 0, 0, journalFormat + 1}))
+		return tx.Bucket(metaBucket).Put(formatKey, sealMeta([]byte{0, 0, 0, featuresFormat + 1}))
 	})
 	if err = errors.Join(err, db.Close()); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := OpenBolt(r.dir, r.opts); !errors.Is(err, ErrNewerFormat) || !strings.Contains(err.Error(), "format 3") {
+	if _, err := OpenBolt(r.dir, r.opts); !errors.Is(err, ErrNewerFormat) || !strings.Contains(err.Error(), "format 4") {
 		t.Fatalf("got %v", err)
 	}
 }

@@ -17,6 +17,7 @@ type transaction struct {
 	drop      []uint64 // segments that nothing needs any longer
 	extent    extent
 	identity  *Identity // nil: unchanged
+	features  *features // nil: unchanged
 	complete  bool      // the database needs no journal afterwards
 	journaled uint64    // last frame of the journal that the database contains afterwards
 }
@@ -101,6 +102,12 @@ func (t *transaction) writeFormat(meta *bbolt.Bucket) error {
 	err := meta.Put(journalKey, sealMeta(binary.BigEndian.AppendUint64(nil, t.journaled)))
 	if t.complete {
 		format, err = completeFormat, meta.Delete(journalKey)
+	}
+	if t.features != nil {
+		err = errors.Join(err, meta.Put(featuresKey, t.features.encode()))
+	}
+	if meta.Get(featuresKey) != nil {
+		format = featuresFormat
 	}
 	return errors.Join(err, meta.Put(formatKey, sealMeta(binary.BigEndian.AppendUint32(nil, format))))
 }

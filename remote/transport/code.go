@@ -30,10 +30,11 @@ const (
 	CodeAddress       Code = 38 // the address in the Hello belongs to another node
 	CodeBlocked       Code = 39 // the peer's node id is on the block list
 	CodeOutdated      Code = 40 // the peer's data directory is an old copy
+	CodeTooOld        Code = 41 // the peer runs a release that is too old for the cluster
 )
 
 const (
-	CodeLast    = CodeOutdated
+	CodeLast    = CodeTooOld
 	CodeUnnamed = CodeProtocol - 1 // stands in metrics for a code that has no name here
 )
 
@@ -43,7 +44,7 @@ var CodeNames = map[Code]string{
 	CodeProtocol: "protocol", CodeFrameTooLarge: "frame_too_large", CodeTable: "table", CodeTimeout: "timeout",
 	CodeLimit: "limit", CodeVersion: "version", CodeCluster: "cluster", CodeIdentity: "identity", CodeStale: "stale",
 	CodeDuplicate: "duplicate", CodeCertificate: "certificate", CodeAddress: "address", CodeBlocked: "blocked",
-	CodeOutdated: "outdated",
+	CodeOutdated: "outdated", CodeTooOld: "too_old",
 }
 
 func (c Code) String() string {

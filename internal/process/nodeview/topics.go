@@ -37,6 +37,10 @@ type AwaitTopics[S any] struct {
 // Loaded is published on the system's event stream when the partition manager gets its first copy of the metadata.
 type Loaded struct{}
 
+// LevelFixed is published on the system's event stream when the cluster can't go back below a feature level any more. The
+// partition manager uses the level only after the subscribers have returned, so they can record it first.
+type LevelFixed struct{ Level uint32 }
+
 // AwaitKinds is like [AwaitTopics], but waits for a change of the kinds, their partitions or the nodes.
 type AwaitKinds[S any] struct{ Seen *S }
 

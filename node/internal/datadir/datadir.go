@@ -44,7 +44,7 @@ func Open(dir string, node uint64, env actors.Env, logBytes uint64) (*Directory,
 	}
 	d := &Directory{
 		Store: store, Snapshots: filepath.Join(dir, Snapshots),
-		Generations: File(filepath.Join(dir, generations)), KnownMembers: File(filepath.Join(dir, knownMembers)),
+		Generations: File(filepath.Join(dir, generations)), KnownMembers: KnownMembers(dir),
 	}
 	err = CheckInterrupted(dir) // again, because a restore or recovery may have held the lock until now
 	if err == nil {
@@ -58,6 +58,9 @@ func Open(dir string, node uint64, env actors.Env, logBytes uint64) (*Directory,
 	}
 	return d, nil
 }
+
+// KnownMembers returns the file with the addresses of the members.
+func KnownMembers(dir string) File { return File(filepath.Join(dir, knownMembers)) }
 
 // ErrInterrupted is returned for a data directory whose replacement was interrupted.
 var ErrInterrupted = errors.New("interrupted restore or recovery")

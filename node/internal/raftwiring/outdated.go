@@ -28,16 +28,23 @@ func (g *Group) LoadGenerations(file joining.GenerationsFile) (*joining.Generati
 	return generations, nil
 }
 
-// WatchRefusals calls fail, from any goroutine, if the node must stop because its data directory is an old copy.
+// WatchRefusals calls fail, from any goroutine, if the node must stop because its data directory is an old copy, or because
+// its release is too old for the cluster.
 func (g *Group) WatchRefusals(fail func(error)) *eventstream.Subscription {
 	return g.System.EventStream.Subscribe(func(event any) { g.onPeerRefused(event, fail) })
 }
 
-// onPeerRefused stops the node if a peer reports that this node's data directory is an old copy. Such a peer exchanged no messages
+// onPeerRefused stops the node if a peer reports that this node's release is too old or its data directory an old copy. Such a peer exchanged no messages
 // with this node, so nothing was acknowledged on the basis of the old copy. The remote calls it on its own goroutines.
 func (g *Group) onPeerRefused(event any, fail func(error)) {
 	refused, ok := event.(*remote.PeerRefusedEvent)
-	if !ok || !refused.ByPeer || refused.Code != transport.CodeOutdated || !g.mayStopNode(refused) {
+	if !ok || !refused.ByPeer {
+		return
+	}
+	if refused.Code == transport.CodeTooOld && g.mayStopNode(refused) {
+		fail(fmt.Errorf("node %d at %s refuses this node: %s", refused.NodeID, refused.RemoteAddress, refused.Reason))
+	}
+	if refused.Code != transport.CodeOutdated || !g.mayStopNode(refused) {
 		return
 	}
 	if err := g.Generations.Refuse(processInfo(g.Store.Identity())); err != nil {

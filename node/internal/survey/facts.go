@@ -70,6 +70,7 @@ func (n *node) facts(voters []*consensus.Peer) diagnose.Node {
 		Address:      cmp.Or(n.member.GetAddress(), n.record.GetAddress()),
 		State:        StateName(n.member.GetState()),
 		OtherCluster: n.foreign,
+		TooOld:       n.tooOld,
 		Registered:   n.record != nil,
 		Voter:        slices.ContainsFunc(voters, func(p *consensus.Peer) bool { return p.GetNodeId() == n.id }),
 		Blocked:      n.blocked,
@@ -78,7 +79,7 @@ func (n *node) facts(voters []*consensus.Peer) diagnose.Node {
 		Weight:       n.record.GetWeight(),
 		Kinds:        n.record.GetKinds(),
 		Version:      n.member.GetTags()[membership.TagVersion],
-		FeatureLevel: n.featureLevel(),
+		FeatureLevel: cmp.Or(n.featureLevel(), n.record.GetFeatureLevel()),
 	}
 	if st := n.meta; st != nil {
 		out.Replica = &diagnose.Replica{

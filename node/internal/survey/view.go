@@ -51,6 +51,7 @@ type node struct {
 	record  *metadata.Node
 	meta    *consensus.Status // the answer of its replica of the metadata, or of its observer
 	blocked bool
+	tooOld  bool // the last connection to it was refused for its release
 	foreign bool // the last connection to it was refused for its cluster id
 
 	clockOffset time.Duration

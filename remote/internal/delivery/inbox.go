@@ -209,6 +209,11 @@ func (in *Inbox) deliver(target *inTarget, sender *actor.PID, kind *wire.Message
 			return
 		}
 	}
+	if in.core.withholds(in.from, id) {
+		in.core.metrics.refusedFrames.Add(1) // no warning, because a peer is accepted within moments or refused aloud
+		in.answerDead(target, sender)
+		return
+	}
 	if wire.Transient(id) {
 		if why := in.rejectsAnswer(id); why != "" {
 			in.refuse(target, nil, kind.Name, why)

@@ -278,6 +278,10 @@ func (d *outboxReader) encode(dst []byte, it *wire.Item) []byte {
 		p.deadLetter(d.outbox.class, it, dropNoCluster)
 		return dst
 	}
+	if wire.Frame_Kind(it.Kind) == wire.Frame_MESSAGE && p.core.withholds(p.Session.Info.Load(), it.Target.Id) {
+		p.deadLetter(d.outbox.class, it, DropUnreachable)
+		return dst
+	}
 	var err error
 	before := len(dst)
 	wire := *it

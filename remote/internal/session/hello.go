@@ -83,7 +83,10 @@ func (c *Core) CheckHello(h *wire.Hello, certified uint64) (*actors.PeerInfo, *t
 	}
 	info := &actors.PeerInfo{
 		NodeID: h.NodeId, Name: h.Name, ClusterID: h.ClusterId, DirectoryID: directory, Generation: h.Generation, PreviousGeneration: h.PreviousGeneration,
-		Address: h.Address, GossipAddress: h.GossipAddress,
+		Address: h.Address, GossipAddress: h.GossipAddress, IsOlder: h.WireMax < wire.VersionMax,
+	}
+	if refusal := c.ReleaseError(info); refusal != nil {
+		return nil, refusal
 	}
 	if c.CheckOutdated != nil {
 		if err := c.CheckOutdated(info); err != nil {

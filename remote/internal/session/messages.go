@@ -62,6 +62,8 @@ type (
 	SelfChanged struct{}
 	// BlockListGrown says that the peer may have been added to the block list.
 	BlockListGrown struct{}
+	// CheckRelease says that the verdict on the peer's release may have changed.
+	CheckRelease struct{}
 	// Drain asks for a graceful end. The session answers with DrainDone.
 	Drain struct{}
 )

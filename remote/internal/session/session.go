@@ -121,6 +121,8 @@ func (s *session) Receive(ctx actor.Context) {
 		s.onSelfChanged()
 	case *BlockListGrown:
 		s.onBlockListGrown(ctx)
+	case *CheckRelease:
+		s.onCheckRelease()
 	case *Drain:
 		s.drainer.start()
 	}

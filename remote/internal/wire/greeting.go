@@ -8,10 +8,11 @@ import (
 	"github.com/hupe1980/rivven-cluster/remote/transport"
 )
 
-// The versions of the wire protocol that this program speaks.
+// The versions of the wire protocol that this program speaks. Each release raises both by one, so it connects only to its
+// neighbours. All releases up to 0.12 have version 1, and version 2 has the same frames.
 const (
 	VersionMin = 1
-	VersionMax = 1
+	VersionMax = 2
 )
 
 // EncodeHello encodes the first connection message of a dialer.

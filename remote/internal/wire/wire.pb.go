@@ -350,7 +350,7 @@ func (x *Hello) GetTcpPort() uint32 {
 	return 0
 }
 
-// HelloAck describes the node that was dialed. The wire version is the highest that both nodes speak.
+// HelloAck describes the node that was dialed. The wire version is the highest that this node speaks.
 type HelloAck struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Hello         *Hello                 `protobuf:"bytes,1,opt,name=hello,proto3" json:"hello,omitempty"`

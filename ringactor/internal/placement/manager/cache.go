@@ -22,6 +22,9 @@ type metadataCache struct {
 	// loading is true while the state is older than minIndex, which an event without a state has named.
 	loading  bool
 	minIndex uint64
+
+	// fixedLevel is the level of the last nodeview.LevelFixed, or 0.
+	fixedLevel uint32
 }
 
 // load asks for the state after an event that has none.
@@ -51,6 +54,9 @@ func (c *metadataCache) onState(ctx actor.Context, index uint64, view any) {
 		return
 	}
 	if index < c.index {
+		return
+	}
+	if !c.fixLevel(ctx, state) {
 		return
 	}
 	if !c.loaded {

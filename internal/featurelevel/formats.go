@@ -1,0 +1,17 @@
+package featurelevel
+
+// Formats names what the level Latest stores and earlier releases can't read. A data directory records these names when
+// its cluster reaches the level. A release that doesn't know the level refuses the directory, and shows them.
+//
+// That record is the only guard that a new format needs. Write the format only at its level, and add a line here.
+func Formats() []string {
+	return []string{
+		"runs with unique children",
+		"handovers of ordinary actors",
+		"accepted types of kinds",
+		"topics with key hashes and rules for their minimum in sync",
+		"marks of accepted losses",
+		"tables of undecided transactions",
+		"format 2 of the ledger",
+	}
+}
