@@ -107,7 +107,7 @@ func contentOf(t *testing.T, s durable.State) string {
 
 // The golden file is a snapshot in format 1. It is never rewritten: a new format gets a file of its own.
 func TestGoldenGroupOpens(t *testing.T) {
-	const want = `1 PHASE_STABLE 1 consumer range ID ID pod-0 ann 6000 60000 [range]
+	const want = ` PHASE_STABLE 1 consumer range ID ID pod-0 ann 6000 60000 [range]
 metadata "ID" "\n\x06topics"
 assignments "ID" "\x12\x03all"
 offsets "orders 0000000003" "\n\x021d\x10*"
@@ -118,7 +118,7 @@ offsets "orders 0000000003" "\n\x021d\x10*"
 		err := via(w, 1).Commit(context.Background(), "billing", settleAlone(w, "billing", j), offsetsAt(3, 42))
 		w.Require("the commit succeeds", err == nil, "%v", err)
 		written, _ := save(w)
-		if got := contentOf(t, written); got != want {
+		if got := contentOf(t, written); got != "2"+want {
 			t.Errorf("this version writes:\n%s", got)
 		}
 	})
@@ -130,7 +130,7 @@ offsets "orders 0000000003" "\n\x021d\x10*"
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := contentOf(t, golden); got != want {
+	if got := contentOf(t, golden); got != "1"+want {
 		t.Errorf("the golden data has:\n%s", got)
 	}
 }
@@ -182,8 +182,8 @@ orders 1d 1 [1 2] [1 1] [1 1] [false true]
 		send("ann", kafkagroups.LeaveEpoch)
 		send("bob", kafkagroups.LeaveEpoch)
 		emptied, _ := save(w)
-		if got := seatsOf(t, emptied); got != "1 PHASE_EMPTY consumer  2\n" {
-			t.Errorf("older versions can't read the empty group:\n%s", got)
+		if got := seatsOf(t, emptied); got != "2 PHASE_EMPTY consumer  2\n" {
+			t.Errorf("the empty group has:\n%s", got)
 		}
 	})
 	snapshot, err := os.ReadFile("testdata/format-2.snapshot")

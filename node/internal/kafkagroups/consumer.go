@@ -141,7 +141,7 @@ func (g group) joinWithSeat(h *groupspb.ConsumerHeartbeat) *groupspb.Answer {
 	if !g.hasRoom(old, m, wanted, h.Resolution) {
 		return answerWith(GroupFull)
 	}
-	g.Format = level12Format
+	g.Format = format
 	g.ProtocolType = ConsumerProtocol
 	g.Owner = cmp.Or(g.Owner, h.Owner)
 	g.Cluster = cmp.Or(g.Cluster, c.Cluster)

@@ -30,8 +30,8 @@ const (
 	// KeeperName is the name under which operators see the session tracker, which is a singleton.
 	KeeperName = "rivven-kafka-keeper"
 
-	// A group has level12Format only while a member has a seat or it is marked for transactions, so older versions can read all others.
-	format, level12Format            = 1, 2
+	// Format 1 is the same without seats and marks, so a group that has it needs no migration.
+	format                           = 2
 	markName                         = "transactions"
 	phaseReminder, retentionReminder = "phase", "retention"
 )
@@ -131,18 +131,10 @@ type group struct {
 }
 
 func handle(t *ringactor.Turn, state *groupspb.Group, message proto.Message) (proto.Message, error) {
-	if state.Format > level12Format {
-		return nil, fmt.Errorf("the group has the format %d, but this version knows only %d: upgrade the node", state.Format, level12Format)
+	if state.Format > format {
+		return nil, fmt.Errorf("the group has the format %d, but this version knows only %d: upgrade the node", state.Format, format)
 	}
-	g := group{state, t}
-	answer, err := g.dispatch(message)
-	switch {
-	case len(g.Subscriptions) > 0, g.exists() && g.isMarked(): // each member with a seat has a subscription
-		g.Format = level12Format
-	case g.exists():
-		g.Format = format
-	}
-	return answer, err
+	return group{state, t}.dispatch(message)
 }
 
 func (g group) dispatch(message proto.Message) (proto.Message, error) {

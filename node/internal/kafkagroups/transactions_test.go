@@ -317,22 +317,6 @@ func TestTransactionRestartsTheRetention(t *testing.T) {
 	})
 }
 
-func TestOlderVersionsRefuseAMarkedGroup(t *testing.T) {
-	onStage(t, func(s stage) {
-		s.sendAndCommit(offsetsAt(0, 1))
-		s.deliver()
-		s.must(s.client.Commit(s.t.Context(), "billing", outsider, offsetsAt(0, 2)))
-		var formats []uint32
-		for found, err := range ringactor.Scan[*groupspb.Group](s.t.Context(), s.Harness, s.kind) {
-			s.must(err)
-			formats = append(formats, found.State.Format)
-		}
-		if !slices.Equal(formats, []uint32{2}) {
-			s.t.Errorf("the formats are %v", formats)
-		}
-	})
-}
-
 func TestFullGroupRefusesBeforeTheCommitAndNeverAfterIt(t *testing.T) {
 	onStage(t, func(s stage) {
 		s.commit(outsider, 0, manyOffsets("orders", 0, kafkagroups.MaxOffsets-1, 1, 0))

@@ -78,7 +78,7 @@ func (Phase) EnumDescriptor() ([]byte, []int) {
 // Group is the state of a key. Each heartbeat decodes it, so all that is large is in items.
 type Group struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The version of the format: 2 while a member has a seat or the group has a Mark, and otherwise 1. It is 0 while the group doesn't exist.
+	// The version of the format: 2, or 1 in a group without seats and Mark from an earlier release. It is 0 while the group doesn't exist.
 	Format       uint32 `protobuf:"varint,1,opt,name=format,proto3" json:"format,omitempty"`
 	Phase        Phase  `protobuf:"varint,2,opt,name=phase,proto3,enum=rivven.kafkagroups.v1.Phase" json:"phase,omitempty"`
 	Generation   int32  `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
