@@ -13,5 +13,6 @@ func Formats() []string {
 		"marks of accepted losses",
 		"tables of undecided transactions",
 		"format 2 of the ledger",
+		"log batches of more than 65,536 records",
 	}
 }

@@ -46,7 +46,8 @@ func (a program) node() *cobra.Command {
 SIGTERM and SIGINT drain the node: it hands over what it leads, leaves the
 cluster and exits with 0. A second signal, at least a second later, ends it at
 once. If the node stops because of an error, it exits with 1 and the last line
-of its log names the error.
+of its log names the error. It also exits with 1 if the data directory needs a
+newer release, or if the running cluster is too old for a rolling upgrade.
 
 SIGHUP reads the configuration again. The log says what has changed, and what
 needs a restart. Certificates are read again whenever they change.
