@@ -20,11 +20,15 @@ import (
 // system. A panic in work is logged, and fails the seed in a simulation. The caller limits how much
 // work runs at a time.
 func Go(ctx actor.Context, timeout time.Duration, work func(ctx context.Context)) (cancel func()) {
-	system := Of(ctx)
-	if simulation, ok := system.env.(taskScheduler); ok {
-		return simulation.Go(ctx.Self().GetId(), timeout, work)
+	return Of(ctx).Go(ctx.Self().GetId(), timeout, work)
+}
+
+// Go is the function [Go] for a caller that isn't an actor. A simulation's trace shows the name.
+func (s *System) Go(name string, timeout time.Duration, work func(ctx context.Context)) (cancel func()) {
+	if simulation, ok := s.env.(taskScheduler); ok {
+		return simulation.Go(name, timeout, work)
 	}
-	return onGoroutine(system.Log(), timeout, work)
+	return onGoroutine(s.Log(), timeout, work)
 }
 
 // taskScheduler is an Env that decides when blocking work runs.

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/asynkron/protoactor-go/actor"
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
@@ -93,20 +92,20 @@ func (a *attempt) ifLatest(change func(*note)) func(*note) error {
 }
 
 func (a *attempt) update(ctx context.Context, change func(*note)) error {
-	return a.changeNote(ctx, a.ifLatest(change), func(actor.Context) {})
+	return a.changeNote(ctx, a.ifLatest(change), nil)
 }
 
 // claim takes a ticket, and records the policy with it. It changes the policy only after a census of its own.
 func (a *attempt) claim(ctx context.Context) error {
 	s, counted := a.scheduler, false
-	if err := a.do(ctx, func(ctx actor.Context, done func(error)) {
+	err := a.do(ctx, func() error {
 		counted = s.duty.policy != s.note.Policy
-		if !counted {
-			done(nil)
-			return
-		}
-		s.takeCensus(ctx, consensus.NewQuery(&metadata.ListNodes{}), done)
-	}); err != nil {
+		return nil
+	})
+	if err == nil && counted {
+		err = a.takeCensus(ctx, consensus.NewQuery(&metadata.ListNodes{}))
+	}
+	if err != nil {
 		return err
 	}
 	return a.changeNote(ctx, func(n *note) error {
@@ -116,7 +115,7 @@ func (a *attempt) claim(ctx context.Context) error {
 		}
 		n.claim(a.token, d.policy, s.own.Encrypts())
 		return nil
-	}, func(actor.Context) {})
+	}, nil)
 }
 
 func (a *attempt) keep() time.Duration { return cmp.Or(a.note.Policy.Keep, a.Keep) }
@@ -209,18 +208,17 @@ func (a *attempt) continueFrom(ctx context.Context, last points.Point) error {
 // isRenewalOrdered lets an operator get past a manifest that the bucket keeps refusing.
 func (a *attempt) isRenewalOrdered(ctx context.Context) bool {
 	var latest note
-	err := a.do(ctx, func(_ actor.Context, done func(error)) { latest = a.scheduler.note; done(nil) })
+	err := a.do(ctx, func() error { latest = a.scheduler.note; return nil })
 	return err == nil && latest.Renew >= a.previous.Ticket && !latest.Policy.IsZero()
 }
 
 // mayEndEncryption also protects a series of feature level 4, whose note doesn't say that it is encrypted.
 func (a *attempt) mayEndEncryption(ctx context.Context) error {
-	return a.do(ctx, func(_ actor.Context, done func(error)) {
+	return a.do(ctx, func() error {
 		if s := a.scheduler; s.note.Waived || s.census.AllHave(s.own.Target) {
-			done(nil)
-			return
+			return nil
 		}
-		done(policy.ErrUnencrypted)
+		return policy.ErrUnencrypted
 	})
 }
 
@@ -282,7 +280,7 @@ func (a *attempt) manifestOf(cut *view) *points.Manifest {
 func (a *attempt) commit(ctx context.Context, name points.Name, cut *view) error {
 	sweeps, saved := a.sweepIsDue(name), a.manifestOf(cut).Chains
 	topics, short := summarize(a.logs)
-	return a.changeNote(ctx, a.ifLatest(func(n *note) {
+	err := a.changeNote(ctx, a.ifLatest(func(n *note) {
 		if !n.Unswept { // otherwise the error may be that of a sweep, which fails again
 			n.Error = ""
 		}
@@ -290,13 +288,16 @@ func (a *attempt) commit(ctx context.Context, name points.Name, cut *view) error
 		n.Logs.Topics, n.Logs.Short = topics, short
 		n.Logs.Upload = client.BackupUpload{}
 		n.Waived = n.Waived && n.Renew >= n.Ticket // it is meant for the next attempt
-	}), func(ctx actor.Context) {
+	}), func() {
 		s := a.scheduler
 		s.seenAt, s.madeAt = cut.at, cut.at
 		s.meters.points.Add(1)
 		s.log.Debug("restore point written", zap.Uint64("point", name.Ticket))
-		a.c.releaseLogs(ctx, saved)
 	})
+	if err == nil {
+		a.c.releaseLogs(saved)
+	}
+	return err
 }
 
 // sweep tries once, so that a bucket that refuses deletes still gets its points.

@@ -7,11 +7,8 @@ import (
 	"hash/crc64"
 	"slices"
 
-	"github.com/asynkron/protoactor-go/actor"
-
 	"github.com/hupe1980/rivven-cluster/internal/backups/points"
 	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
-	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 )
@@ -69,19 +66,24 @@ func (a *attempt) extendToCut(ctx context.Context) (*view, error) {
 }
 
 func (a *attempt) cutStage(ctx context.Context, v *view, s stage) error {
-	return a.do(ctx, func(ctx actor.Context, done func(error)) { a.c.cutView(ctx, v, s, a.scheduler.meters.hold, done) })
+	return a.c.cutView(ctx, v, s, a.scheduler.meters.hold)
 }
 
 func (a *attempt) look(ctx context.Context) (*view, error) {
 	v, previous := &view{}, a.previous
-	if err := a.do(ctx, a.c.findNodes); err != nil {
+	if err := a.c.findNodes(ctx); err != nil {
 		return nil, err
 	}
-	return v, a.await(ctx, &cutBegins{job{a.task, func(ctx actor.Context, done func(error)) {
-		v.time, v.at = a.c.env.Now(), a.c.env.Boot()
+	stamp := func() error {
+		v.time = a.c.env.Now()
+		v.at = a.c.env.Boot()
 		v.elapsed = a.scheduler.elapsedAt(previous, v.at)
-		a.c.fillView(ctx, v, done)
-	}}})
+		return nil
+	}
+	if err := a.await(ctx, &cutBegins{job{a.task, stamp}}); err != nil {
+		return nil, err
+	}
+	return v, a.c.fillView(ctx, v)
 }
 
 // continues reports whether a group has a chain that is worth extending.
@@ -102,12 +104,11 @@ func (a *attempt) continues(ctx context.Context, m *mark) bool {
 
 func (a *attempt) saveSnapshots(ctx context.Context, marks []*mark) error {
 	for batch := range slices.Chunk(marks, snapshotsMax) {
-		if err := a.do(ctx, func(ctx actor.Context, done func(error)) {
-			c, nodes := a.c, a.c.sortedNodes()
-			fanout.Each(batch, snapshotsMax, func(m *mark, done func()) { c.findSource(ctx, m.group, holders(m.group, nodes), done) }, func() { done(nil) })
-		}); err != nil {
-			return err
+		groups := make([]*group, len(batch))
+		for i, m := range batch {
+			groups[i] = m.group
 		}
+		a.c.findSources(ctx, groups) // the snapshots before a group without a source are still saved
 		for _, m := range batch {
 			chain, err := a.saveSnapshot(ctx, m.group)
 			if err != nil {
@@ -120,13 +121,19 @@ func (a *attempt) saveSnapshots(ctx context.Context, marks []*mark) error {
 }
 
 func (a *attempt) saveSnapshot(ctx context.Context, g *group) (*points.Chain, error) {
-	d, chain := &download{group: g}, &points.Chain{Group: g.name}
+	if g.source == nil {
+		return nil, g.err
+	}
+	d, chain := a.c.newDownload(g), &points.Chain{Group: g.name}
 	var data []byte
-	for d.ref == nil || !d.complete() {
-		if err := a.do(ctx, func(ctx actor.Context, done func(error)) { a.c.fetchInto(ctx, d, &data, done) }); err != nil {
+	for !d.isComplete() {
+		chunk, err := a.c.fetch(ctx, d)
+		if err != nil {
+			g.skip++ // another replica is asked first next time
 			return nil, err
 		}
-		if len(data) >= points.ExtentBytes || d.complete() && len(data) > 0 {
+		data = append(data, chunk...)
+		if len(data) >= points.ExtentBytes || d.isComplete() && len(data) > 0 {
 			extent, err := a.writer.Add(ctx, g.name, data)
 			if err != nil {
 				return nil, err
@@ -157,23 +164,13 @@ func (a *attempt) saveLogs(ctx context.Context, v *view) (gone error) {
 	return gone
 }
 
-func (a *attempt) readLog(ctx context.Context, m *mark, after points.Position) (*Chunk, error) {
-	var chunk *Chunk
-	if err := a.do(ctx, func(ctx actor.Context, done func(error)) {
-		a.c.fetchLog(ctx, m, after, func(fetched *Chunk, err error) { chunk = fetched; done(err) })
-	}); err != nil {
-		return nil, err
-	}
-	return chunk, nil
-}
-
 func (a *attempt) saveLog(ctx context.Context, m *mark, held bool) error {
 	chain := a.chains[m.name]
 	mayWait := held && m.durable && chain.Digest != 0 && m.index-chain.End.Index < idleEntriesMax
 	var data []byte
 	patched := chain.Patched
 	for at := chain.End; at.Index < m.index; {
-		chunk, err := a.readLog(ctx, m, at)
+		chunk, err := a.c.fetchLog(ctx, m, at)
 		if err != nil {
 			return err
 		}

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/asynkron/protoactor-go/actor"
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/internal/backups/bucket"
@@ -77,7 +76,7 @@ func (k *check) claim(ctx context.Context) error {
 			c.Next, c.Began, c.Wanted = n.newest().Ticket, s.elapsedAt(n.newest(), s.env.Boot()), false
 		}
 		return nil
-	}, func(actor.Context) {})
+	}, nil)
 }
 
 func (k *check) update(ctx context.Context, change func(*note)) error {
@@ -88,7 +87,7 @@ func (k *check) update(ctx context.Context, change func(*note)) error {
 		}
 		change(n)
 		return nil
-	}, func(actor.Context) {})
+	}, nil)
 }
 
 func (k *check) noteError(ctx context.Context, text string) error {
@@ -155,7 +154,7 @@ func (k *check) hasNews(v points.Verdict) bool {
 // openNewest reads the manifest of the point that is the newest by now.
 func (k *check) openNewest(ctx context.Context) (*points.Reader, error) {
 	var newest points.Name
-	if err := k.do(ctx, func(_ actor.Context, done func(error)) { newest = k.scheduler.newest; done(nil) }); err != nil {
+	if err := k.do(ctx, func() error { newest = k.scheduler.newest; return nil }); err != nil {
 		return nil, err
 	}
 	found, err := points.Manifests(ctx, k.Bucket, k.note.Series, newest.Ticket)

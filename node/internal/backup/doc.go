@@ -1,7 +1,8 @@
 // Package backup collects the state of all Raft groups of a cluster from the nodes that have them.
 //
 // Every node runs one actor ([Props]). It serves the node's snapshots to other nodes, and starts a
-// collector for each backup that a local caller reads with [Next]. A collector works in two phases:
+// collector for each backup file that a local caller reads with [Next]. The actors only pass messages. The work is
+// blocking code in tasks, which ask the nodes through cluster.go. A file (file.go) is collected in two phases:
 //
 //  1. It reads the metadata, asks all nodes which groups they store, and has one replica of each
 //     group take a snapshot at or after a read index. It repeats this while groups are missing, so

@@ -2,13 +2,11 @@ package backup
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"time"
 
-	"github.com/asynkron/protoactor-go/actor"
-
-	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )
 
@@ -27,14 +25,14 @@ type download struct {
 	through, digest uint64 // of the state that the source rebuilds; 0 for a snapshot that it has
 }
 
-func (c *collector) newDownload(g *group) *download {
+func (c *cluster) newDownload(g *group) *download {
 	if g.pinned != nil {
 		return g.pinned
 	}
-	return &download{group: g, transfer: c.rand.Uint64()}
+	return &download{group: g, transfer: c.newID()}
 }
 
-func (d *download) complete() bool { return d.offset == d.ref.Size }
+func (d *download) isComplete() bool { return d.ref != nil && d.offset == d.ref.Size }
 
 // accept checks a chunk, and moves the position behind it.
 func (d *download) accept(chunk *Chunk) error {
@@ -60,78 +58,26 @@ func (d *download) accept(chunk *Chunk) error {
 }
 
 // fetch reads the next chunk.
-func (c *collector) fetch(ctx actor.Context, d *download, then func([]byte, error)) {
+func (c *cluster) fetch(ctx context.Context, d *download) ([]byte, error) {
 	g := d.group
-	request := &ReadChunk{Transfer: d.transfer, Group: g.name, Snapshot: d.snapshot, Offset: d.offset, Through: d.through, Digest: d.digest}
-	first := d.ref == nil
-	ask(ctx, c, g.source, Name, request, c.readTimeout(g), func(chunk *Chunk, err error) {
-		if err == nil {
-			err = d.accept(chunk)
-		}
-		if err != nil {
-			err = fmt.Errorf("node %d: %w", g.source.id, err)
-		}
-		if first && err == nil && !c.forPoints {
-			c.checkOutsideOfCut(ctx, d, func(err error) { then(chunk.GetData(), err) })
-			return
-		}
-		then(chunk.GetData(), err)
-	})
+	request := &ReadChunk{
+		Transfer: d.transfer,
+		Group:    g.name,
+		Snapshot: d.snapshot,
+		Offset:   d.offset,
+		Through:  d.through,
+		Digest:   d.digest,
+	}
+	chunk, err := ask[*Chunk](ctx, c, g.source.service(), request, c.readTimeout(g))
+	if err == nil {
+		err = d.accept(chunk)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("node %d: %w", g.source.id, err)
+	}
+	return chunk.GetData(), nil
 }
 
-func (c *collector) readTimeout(g *group) time.Duration {
+func (c *cluster) readTimeout(g *group) time.Duration {
 	return c.timeout + time.Duration(g.size/verifyRate)*time.Second
-}
-
-// sendGroups is the second phase. It passes the groups that are left to the caller.
-func (c *collector) sendGroups(ctx actor.Context) {
-	for c.sent < len(c.groups) && c.groups[c.sent].omitted {
-		c.sent++
-	}
-	switch {
-	case c.sent == len(c.groups):
-		c.sendLogs(ctx)
-	case c.sent == 0 && c.metadataRef != nil:
-		part := &Part{Snapshot: c.metadataRef, Data: c.metadataData, HasLogs: len(c.topicLogs()) > 0}
-		part.HasManyRecords = part.HasLogs && c.metadata.MinFeatureLevel() >= featurelevel.ManyRecords
-		c.metadataData = nil
-		c.sent++
-		c.emit(ctx, part, func() { c.sendGroups(ctx) })
-	default:
-		c.sendChunks(ctx, c.newDownload(c.groups[c.sent]), false)
-	}
-}
-
-func (c *collector) sendChunks(ctx actor.Context, d *download, retry bool) {
-	g, first := d.group, d.ref == nil
-	c.fetch(ctx, d, func(data []byte, err error) {
-		if !retry { // the time for retries begins with the first failure
-			c.progressAt = c.env.Boot()
-		}
-		switch {
-		case err == nil:
-			part := &Part{Data: data}
-			if first {
-				part.Snapshot = d.ref
-			}
-			c.emit(ctx, part, func() {
-				if !d.complete() {
-					c.sendChunks(ctx, d, false)
-					return
-				}
-				c.sent++
-				c.sendGroups(ctx)
-			})
-		case errors.Is(err, errOutsideOfCut):
-			c.fail(ctx, fmt.Errorf("group %s: %w", g.name, err))
-		case first && (g.pinned == nil || c.stalled()):
-			g.source, g.pinned, g.unread = nil, nil, append(g.unread, err)
-			g.skip++
-			c.after(ctx, retryInterval, func() { c.prepare(ctx) })
-		case c.stalled():
-			c.fail(ctx, fmt.Errorf("group %s broke off after %d of %d bytes: %w: take the backup again", g.name, d.offset, d.ref.Size, err))
-		default:
-			c.after(ctx, retryInterval, func() { c.sendChunks(ctx, d, true) })
-		}
-	})
 }

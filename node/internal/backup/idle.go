@@ -35,7 +35,7 @@ func (a *attempt) isIdle(ctx context.Context, m *mark) bool {
 	if !m.durable || m.index-end.Index > idleEntriesMax {
 		return false
 	}
-	chunk, err := a.readLog(ctx, m, end)
+	chunk, err := a.c.fetchLog(ctx, m, end)
 	return err == nil && hasOnlyHolds(chunk, end, m)
 }
 

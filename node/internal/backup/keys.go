@@ -1,11 +1,12 @@
 package backup
 
 import (
+	"context"
+
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/node/client"
-	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
 // GetKeys asks how a backup that leaves the cluster should be encrypted. The answer is a [Keys]. Local message.
@@ -27,8 +28,9 @@ func (s *service) answerKeys(ctx actor.Context) {
 		ctx.Respond(&Keys{})
 		return
 	}
-	sender, query := ctx.Sender(), consensus.NewQuery(&metadata.GetConfig{Key: noteKey})
-	newPointCollector(ctx, s.cfg).readNote(ctx, query, func(n *note, _ uint64, err error) {
-		ctx.Send(sender, &Keys{BackupKeys: client.BackupKeys{Encrypted: err == nil && n.Encrypted}, Err: err})
+	c, sender := newPublicCluster(ctx, s.cfg), ctx.Sender()
+	actors.Go(ctx, 0, func(ctx context.Context) { // the request has a timeout of its own
+		n, _, err := c.readNote(ctx)
+		c.system.Root.Send(sender, &Keys{BackupKeys: client.BackupKeys{Encrypted: err == nil && n.Encrypted}, Err: err})
 	})
 }

@@ -2,11 +2,10 @@ package backup
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-
-	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
@@ -96,51 +95,53 @@ func (n *note) newest() points.Name {
 	return points.Name{}
 }
 
-// readNote returns the note with the revision of its key. One that can't be used counts as none. The
+// noteQuery is answered with what [decodeNote] reads.
+func noteQuery() *metadata.GetConfig { return &metadata.GetConfig{Key: noteKey} }
+
+// decodeNote returns the note with the revision of its key. One that can't be used counts as none. The
 // points in the bucket then look like those of another cluster, and are left alone.
-func (c *collector) readNote(ctx actor.Context, query *consensus.Query, then func(n *note, revision uint64, err error)) {
-	ask(ctx, c, c.nodes[c.cfg.NodeID], actors.RaftName(c.own.name), query, answerTimeout, func(answer *consensus.Answer, err error) {
-		entry, err := consensus.Reply[*metadata.ConfigEntry](answer, err)
-		if refusal, ok := errors.AsType[*consensus.Error](err); err != nil && (!ok || refusal.Reason != metadata.ReasonNotFound) {
-			then(nil, 0, fmt.Errorf("read the metadata: %w", err))
-			return
-		}
-		n := &note{}
-		if id := c.cfg.ClusterID(); json.Unmarshal(entry.GetValue(), n) != nil || n.Cluster != id || n.Series == "" {
-			n = &note{Cluster: id, Series: id, Encrypted: n.Encrypted}
-		}
-		then(n, entry.GetRevision(), nil)
-	})
+func decodeNote(answer *consensus.Answer, err error, clusterID string) (_ *note, revision uint64, _ error) {
+	entry, err := consensus.Reply[*metadata.ConfigEntry](answer, err)
+	if err != nil && !isRefusedAs(err, metadata.ReasonNotFound) {
+		return nil, 0, fmt.Errorf("read the metadata: %w", err)
+	}
+	n := &note{}
+	if json.Unmarshal(entry.GetValue(), n) != nil || n.Cluster != clusterID || n.Series == "" {
+		n = &note{Cluster: clusterID, Series: clusterID, Encrypted: n.Encrypted}
+	}
+	return n, entry.GetRevision(), nil
+}
+
+func isRefusedAs(err error, reason string) bool {
+	refusal, ok := errors.AsType[*consensus.Error](err)
+	return ok && refusal.Reason == reason
+}
+
+func (c *cluster) readNote(ctx context.Context) (_ *note, revision uint64, _ error) {
+	answer, err := ask[*consensus.Answer](ctx, c, c.self.replica(c.own), consensus.NewQuery(noteQuery()), answerTimeout)
+	return decodeNote(answer, err, c.cfg.ClusterID())
 }
 
 // changeNote writes what change makes of the note. It calls change again if somebody else has written in between.
-func (c *collector) changeNote(ctx actor.Context, change func(*note) error, then func(*note, error)) {
-	c.tryChange(ctx, conflictsMax, change, then)
-}
-
-func (c *collector) tryChange(ctx actor.Context, retries int, change func(*note) error, then func(*note, error)) {
-	c.readNote(ctx, consensus.NewQuery(&metadata.GetConfig{Key: noteKey}), func(n *note, revision uint64, err error) {
+func (c *cluster) changeNote(ctx context.Context, change func(*note) error) (*note, error) {
+	for conflicts := 0; ; conflicts++ {
+		n, revision, err := c.readNote(ctx)
 		if err == nil {
 			err = change(n)
 		}
 		if err != nil {
-			then(nil, err)
-			return
+			return nil, err
 		}
 		n.Losses.tidy(n.newest().Oldest)
 		n.Logs.tidy(n.newest().Oldest)
 		value, _ := json.Marshal(n) // it has only strings, numbers and truth values
 		write := consensus.NewPropose(&metadata.SetConfig{Key: noteKey, Value: value, ExpectedRevision: &revision})
-		ask(ctx, c, c.nodes[c.cfg.NodeID], actors.RaftName(c.own.name), write, answerTimeout, func(_ *consensus.Proposed, err error) {
-			if refusal, ok := errors.AsType[*consensus.Error](err); ok && refusal.Reason == metadata.ReasonRevisionMismatch && retries > 0 {
-				c.tryChange(ctx, retries-1, change, then)
-				return
-			}
-			if err != nil {
-				then(nil, fmt.Errorf("write to the metadata: %w", err))
-				return
-			}
-			then(n, nil)
-		})
-	})
+		_, err = ask[*consensus.Proposed](ctx, c, c.self.replica(c.own), write, answerTimeout)
+		if err == nil {
+			return n, nil
+		}
+		if !isRefusedAs(err, metadata.ReasonRevisionMismatch) || conflicts == conflictsMax {
+			return nil, fmt.Errorf("write to the metadata: %w", err)
+		}
+	}
 }

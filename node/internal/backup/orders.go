@@ -1,8 +1,11 @@
 package backup
 
 import (
+	"context"
+
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/node/client"
 )
 
@@ -36,12 +39,15 @@ func (s *service) noteOrder(ctx actor.Context, o order) {
 		ctx.Respond(&Noted{noSchedule})
 		return
 	}
-	sender := ctx.Sender()
-	newPointCollector(ctx, s.cfg).changeNote(ctx, func(n *note) error {
-		if n.Ticket == 0 && s.cfg.Schedule == nil {
-			return noSchedule
-		}
-		o.addTo(n)
-		return nil
-	}, func(_ *note, err error) { ctx.Send(sender, &Noted{err}) })
+	c, sender := newPublicCluster(ctx, s.cfg), ctx.Sender()
+	actors.Go(ctx, 0, func(ctx context.Context) { // each request has a timeout of its own
+		_, err := c.changeNote(ctx, func(n *note) error {
+			if n.Ticket == 0 && c.cfg.Schedule == nil {
+				return noSchedule
+			}
+			o.addTo(n)
+			return nil
+		})
+		c.system.Root.Send(sender, &Noted{err})
+	})
 }

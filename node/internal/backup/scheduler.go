@@ -14,7 +14,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/backups/packing"
 	"github.com/hupe1980/rivven-cluster/internal/backups/points"
 	"github.com/hupe1980/rivven-cluster/internal/backups/policy"
-	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
 const (
@@ -47,7 +46,6 @@ type scheduler struct {
 	env    actors.Env
 	log    *zap.Logger
 	meters meters
-	reads  *collector
 
 	own     policy.Settings
 	replica *consensus.Status // of the metadata on this node
@@ -61,7 +59,7 @@ type scheduler struct {
 	seenAt, madeAt time.Duration
 
 	census    policy.Census // nil unless this node votes and has taken one
-	counting  bool
+	count     *task         // takes the next census; may be nil
 	countedAt time.Duration
 	duty      duty
 	staffedAt time.Duration // when the duty last had no error
@@ -70,24 +68,31 @@ type scheduler struct {
 	// The cluster gets a rest until these moments, however long the tasks take.
 	attemptFrom, checkFrom time.Duration
 
-	reported map[string]bool // by cause
+	reported  map[string]bool // by cause
+	isStopped bool
 }
 
 // cutBegins is the job from whose beginning on a point has all that was acknowledged.
 type cutBegins struct{ job }
 
+// watchDue is the timer of the next [scheduler.watch]. It names its scheduler, because it may outlast a restart.
+type watchDue struct{ of *scheduler }
+
 // IgnoreDeadLetterLogging keeps protoactor quiet about a node that has just stopped.
-func (*step) IgnoreDeadLetterLogging() {}
+func (*watchDue) IgnoreDeadLetterLogging() {}
 
 func (s *scheduler) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *actor.Started:
 		s.start(ctx)
 	case *actor.Stopping, *actor.Restarting:
-		s.abandon(ctx)
-		s.reads.ended = true
-	case *step:
-		m.run()
+		s.abandon()
+		s.count.stop()
+		s.isStopped = true
+	case *watchDue:
+		if m.of == s {
+			s.watch(ctx)
+		}
 	case *GetStatus:
 		ctx.Respond(s.status())
 	case *cutBegins:
@@ -95,12 +100,14 @@ func (s *scheduler) Receive(ctx actor.Context) {
 	case *job:
 		m.serve(ctx)
 	case *taskEnded:
-		m.task.stop(ctx)
+		m.task.stop()
 		switch rested := s.env.Boot() + min(s.every()/10, restMax); m.task {
 		case s.attempt:
 			s.attemptFrom = rested
 		case s.check:
 			s.checkFrom = rested
+		case s.count:
+			s.countedAt = s.env.Boot()
 		}
 	}
 }
@@ -110,14 +117,7 @@ func (s *scheduler) start(ctx actor.Context) {
 	s.env, s.log, s.meters = system.Env(), system.Log().Named("backup"), newMeters(system.Metrics())
 	s.own, s.reported = s.settings(), map[string]bool{}
 	s.seenAt, s.madeAt = s.env.Boot(), s.env.Boot()
-	s.reads = newPointCollector(ctx, s.cfg)
 	s.watch(ctx)
-}
-
-func newPointCollector(ctx actor.Context, cfg Config) *collector {
-	c := &collector{cfg: cfg, timeout: answerTimeout, forPoints: true}
-	c.init(ctx)
-	return c
 }
 
 // every returns the cluster's interval, or this node's until there is a policy.
@@ -129,32 +129,41 @@ func (s *scheduler) votes() bool {
 
 // watch reads only this node's replica, so it leaves a quiesced group alone.
 func (s *scheduler) watch(ctx actor.Context) {
-	c := s.reads
-	again := func() {
-		wait := min(watchInterval, s.every()/4)
-		if left := s.dueAt() - s.env.Boot(); left > 0 {
-			wait = min(wait, left)
-		}
-		c.after(ctx, wait, func() { s.watch(ctx) })
-	}
-	if _, runs := ctx.ActorSystem().ProcessRegistry.GetLocal(actors.RaftName(c.own.name)); !runs || s.cfg.ClusterID() == "" {
-		s.abandon(ctx)
-		again()
+	id := actors.RaftName(s.cfg.Group)
+	if _, runs := ctx.ActorSystem().ProcessRegistry.GetLocal(id); !runs || s.cfg.ClusterID() == "" {
+		s.abandon()
+		s.watchLater(ctx)
 		return
 	}
-	c.readNote(ctx, consensus.NewStaleQuery(&metadata.GetConfig{Key: noteKey}), func(n *note, _ uint64, err error) {
-		if err == nil {
+	replica := ctx.ActorSystem().NewLocalPID(id)
+	actors.Ask(ctx, replica, consensus.NewStaleQuery(noteQuery()), answerTimeout, func(res any, err error) {
+		answer, err := answerOf[*consensus.Answer](res, err, true)
+		if n, _, err := decodeNote(answer, err, s.cfg.ClusterID()); err == nil {
 			s.observe(n)
 		}
-		ask(ctx, c, c.nodes[s.cfg.NodeID], actors.RaftName(c.own.name), &consensus.GetStatus{}, answerTimeout, func(st *consensus.Status, err error) {
-			if err == nil { // otherwise the node is busy, and the next ticket stops an attempt that is no longer wanted
-				s.replica = st
-				s.act(ctx)
-			}
-			s.report(ctx)
-			again()
-		})
+		actors.Ask(ctx, replica, &consensus.GetStatus{}, answerTimeout, func(res any, _ error) { s.onStatus(ctx, res) })
 	})
+}
+
+func (s *scheduler) onStatus(ctx actor.Context, res any) {
+	if s.isStopped {
+		return
+	}
+	// Without an answer the node is busy, and the next ticket stops an attempt that is no longer wanted.
+	if status, ok := res.(*consensus.Status); ok {
+		s.replica = status
+		s.act(ctx)
+	}
+	s.report(ctx)
+	s.watchLater(ctx)
+}
+
+func (s *scheduler) watchLater(ctx actor.Context) {
+	wait := min(watchInterval, s.every()/4)
+	if left := s.dueAt() - s.env.Boot(); left > 0 {
+		wait = min(wait, left)
+	}
+	s.env.After(wait, ctx.Self(), &watchDue{s})
 }
 
 // act starts and stops the tasks.
@@ -170,12 +179,12 @@ func (s *scheduler) act(ctx actor.Context) {
 		s.staffedAt = now
 	}
 	if s.duty.writer != s.cfg.NodeID {
-		s.abandon(ctx)
+		s.abandon()
 		return
 	}
 	if !s.attempt.runs() && now >= s.dueAt() {
 		s.attempt = s.newTask(ctx)
-		a := &attempt{task: s.attempt, token: s.attempt.c.rand.Uint64()}
+		a := &attempt{task: s.attempt, token: s.attempt.c.newID()}
 		a.start(ctx, a.run, a.noteError)
 	}
 	if !s.check.runs() && s.checkIsDue(now) {
@@ -232,7 +241,7 @@ func (s *scheduler) elapsedAt(previous points.Name, at time.Duration) time.Durat
 	return previous.Elapsed + max(at-s.seenAt, 0).Truncate(time.Millisecond)
 }
 
-func (s *scheduler) abandon(ctx actor.Context) {
-	s.attempt.stop(ctx)
-	s.check.stop(ctx)
+func (s *scheduler) abandon() {
+	s.attempt.stop()
+	s.check.stop()
 }

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -8,11 +9,11 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 )
 
 const (
+	snapshotsMax  = 16 // that are requested at the same time
 	applyInterval = 10 * time.Millisecond
 	// snapshotTimeout limits the time that a replica which answers may take to write a snapshot.
 	snapshotTimeout = 10 * time.Minute
@@ -20,154 +21,158 @@ const (
 	unreadMax = 8
 )
 
-// findSource asks one node after the other for a fresh snapshot of a group, this node first. It
-// sets g.source or g.err.
-func (c *collector) findSource(ctx actor.Context, g *group, nodes []*node, done func()) {
-	c.tryNodes(g, nodes, func(s *freshSnapshot) { s.begin(ctx) }, done)
-}
-
-// tryNodes is findSource with another attempt for each node.
-func (c *collector) tryNodes(g *group, nodes []*node, attempt func(*freshSnapshot), done func()) {
-	g.source, g.err = nil, nil
-	switch {
-	case len(g.unread) >= unreadMax:
-		g.err = g.unread[len(g.unread)-1]
-		done()
-	case len(nodes) == 0:
-		g.err = errors.New("no node that answers has a replica")
-		done()
-	default:
-		first := (max(slices.Index(nodes, c.nodes[c.cfg.NodeID]), 0) + g.skip) % len(nodes)
-		c.trySources(g, slices.Concat(nodes[first:], nodes[:first]), attempt, done)
+// findSources gives each group a source, and returns the groups for which there is none.
+func (c *cluster) findSources(ctx context.Context, groups []*group) (missing []*group) {
+	for _, g := range groups {
+		g.source = nil
 	}
-}
-
-func (c *collector) trySources(g *group, nodes []*node, attempt func(*freshSnapshot), done func()) {
-	if len(nodes) == 0 {
-		done()
-		return
-	}
-	n := nodes[0]
-	s := &freshSnapshot{c: c, group: g, node: n, then: func(err error) {
-		switch {
-		case err == nil:
-			g.source, g.err = n, nil
-			done()
-			return
-		case g.err == nil:
-			g.err = fmt.Errorf("node %d: %w", n.id, err)
-		default:
-			g.err = fmt.Errorf("%w; node %d: %w", g.err, n.id, err)
+	c.countGroups()
+	nodes := c.sortedNodes()
+	return c.eachGroup(ctx, groups, snapshotsMax, func(g *group) error {
+		isFirst := g.index == 0
+		if err := c.findSource(ctx, g, holders(g, nodes)); err != nil {
+			return err
 		}
-		c.trySources(g, nodes[1:], attempt, done)
-	}}
-	attempt(s)
+		c.ready.Add(1)
+		if isFirst {
+			c.noteProgress()
+		}
+		return nil
+	})
 }
 
-// freshSnapshot makes one replica take a snapshot with all writes that were acknowledged before.
-type freshSnapshot struct {
-	c     *collector
+// findSource asks one node after the other for a fresh snapshot of a group, and makes the first that has one its source.
+func (c *cluster) findSource(ctx context.Context, g *group, nodes []*node) (err error) {
+	g.source, err = c.tryReplicas(g, nodes, func(r replica) error { return r.takeFreshSnapshot(ctx) })
+	return err
+}
+
+// tryReplicas is tryInOrder, but begins with this node, or with a later one after the group has had failures.
+func (c *cluster) tryReplicas(g *group, nodes []*node, try func(replica) error) (*node, error) {
+	if len(g.unread) >= unreadMax {
+		return nil, g.unread[len(g.unread)-1]
+	}
+	first := (max(slices.Index(nodes, c.self), 0) + g.skip) % max(len(nodes), 1)
+	return c.tryInOrder(g, slices.Concat(nodes[first:], nodes[:first]), try)
+}
+
+// tryInOrder returns the first node on whose replica try succeeds, or the errors of all.
+func (c *cluster) tryInOrder(g *group, nodes []*node, try func(replica) error) (*node, error) {
+	all := errors.New("no node that answers has a replica")
+	for i, n := range nodes {
+		switch err := try(replica{c, g, n}); {
+		case err == nil:
+			return n, nil
+		case i == 0:
+			all = fmt.Errorf("node %d: %w", n.id, err)
+		default:
+			all = fmt.Errorf("%w; node %d: %w", all, n.id, err)
+		}
+	}
+	return nil, all
+}
+
+// replica is a group's replica on one node.
+type replica struct {
+	c     *cluster
 	group *group
 	node  *node
-	then  func(error)
-
-	index uint64        // the read index
-	since time.Duration // when that was known
 }
 
-// withLeader continues if the replica knows a leader.
-func (s *freshSnapshot) withLeader(ctx actor.Context, then func(*consensus.Status)) {
-	s.status(ctx, func(st *consensus.Status) {
-		if st.GetLeader() == nil { // a read would wait for its timeout, and there may be thousands
-			s.then(errors.New("its replica knows no leader"))
-			return
-		}
-		then(st)
-	})
-}
+func (r replica) pid() *actor.PID { return r.node.replica(r.group) }
 
-// whenApplied continues once the replica has applied an index, and so has its entry on disk.
-func (s *freshSnapshot) whenApplied(ctx actor.Context, index uint64, since time.Duration, then func()) {
-	s.status(ctx, func(st *consensus.Status) {
-		switch {
-		case st.GetApplied() >= index:
-			then()
-		case s.c.env.Boot()-since >= min(s.c.timeout, answerTimeout):
-			s.then(fmt.Errorf("its replica has applied index %d, but %d is committed", st.GetApplied(), index))
-		default:
-			s.c.after(ctx, applyInterval, func() { s.whenApplied(ctx, index, since, then) })
-		}
-	})
-}
-
-func (s *freshSnapshot) begin(ctx actor.Context) {
-	s.withLeader(ctx, func(*consensus.Status) {
-		ask(ctx, s.c, s.node, s.replica(), &consensus.ReadIndex{}, s.c.timeout, func(read *consensus.ReadIndexed, err error) {
-			if err != nil {
-				s.then(err)
-				return
-			}
-			s.index, s.since = read.GetIndex(), s.c.env.Boot()
-			s.await(ctx)
-		})
-	})
-}
-
-func (s *freshSnapshot) await(ctx actor.Context) {
-	s.status(ctx, func(st *consensus.Status) {
-		waited := s.c.env.Boot() - s.since
-		switch {
-		case st.GetSnapshotIndex() >= s.index:
-			s.group.index, s.group.size = s.index, st.GetSnapshotBytes()
-			s.then(nil)
-		case waited >= snapshotTimeout:
-			s.then(fmt.Errorf("its replica has not written a snapshot within %v", snapshotTimeout))
-		case st.GetWriteMs() >= s.c.timeout.Milliseconds():
-			s.then(fmt.Errorf("its disk has not finished a write for %d ms", st.GetWriteMs()))
-		case st.GetApplied() >= s.index:
-			s.take(ctx)
-		case waited >= s.c.timeout:
-			s.then(fmt.Errorf("its replica has applied index %d, but %d is acknowledged", st.GetApplied(), s.index))
-		default:
-			s.c.after(ctx, applyInterval, func() { s.await(ctx) })
-		}
-	})
-}
-
-func (s *freshSnapshot) take(ctx actor.Context) {
-	ask(ctx, s.c, s.node, s.replica(), &consensus.TakeSnapshot{}, s.c.timeout, func(taken *consensus.SnapshotTaken, err error) {
-		switch {
-		case err != nil && !errors.Is(err, errNoAnswer):
-			s.then(err)
-		case taken.GetIndex() >= s.index:
-			s.await(ctx)
-		default: // the snapshot is large, or it had begun before the request
-			s.c.after(ctx, applyInterval, func() { s.await(ctx) })
-		}
-	})
-}
-
-// status continues with the status of the replica, unless that shows that it is of no use.
-func (s *freshSnapshot) status(ctx actor.Context, then func(*consensus.Status)) {
-	if s.node.err != nil {
-		s.then(s.node.err)
-		return
+// status returns the status of the replica, or an error if that shows that the replica is of no use.
+func (r replica) status(ctx context.Context) (*consensus.Status, error) {
+	if err := r.node.failure(); err != nil {
+		return nil, err
 	}
-	ask(ctx, s.c, s.node, s.replica(), &consensus.GetStatus{}, min(s.c.timeout, answerTimeout), func(st *consensus.Status, err error) {
-		switch {
-		case errors.Is(err, errNoAnswer):
-			s.node.err = err
-			s.then(err)
-		case err != nil:
-			s.then(fmt.Errorf("its replica: %w", err))
-		case st.GetHalted() != "":
-			s.then(s.c.errorOf(consensus.NewFailed(consensus.CodeHalted, st.GetHalted(), nil)))
-		case st.GetRole() == consensus.RoleObserver:
-			s.then(errors.New("it has no replica"))
-		default:
-			then(st)
-		}
-	})
+	status, err := ask[*consensus.Status](ctx, r.c, r.pid(), &consensus.GetStatus{}, r.c.quickTimeout())
+	switch {
+	case errors.Is(err, errNoAnswer):
+		r.node.setFailure(err)
+		return nil, err
+	case err != nil:
+		return nil, fmt.Errorf("its replica: %w", err)
+	case status.GetHalted() != "":
+		return nil, errorOf(consensus.NewFailed(consensus.CodeHalted, status.GetHalted(), nil), r.c.isPublic)
+	case status.GetRole() == consensus.RoleObserver:
+		return nil, errors.New("it has no replica")
+	}
+	return status, nil
 }
 
-func (s *freshSnapshot) replica() string { return actors.RaftName(s.group.name) }
+// statusWithLeader precedes a read. Without a leader that would wait for its timeout, and there may be thousands.
+func (r replica) statusWithLeader(ctx context.Context) (*consensus.Status, error) {
+	status, err := r.status(ctx)
+	if err == nil && status.GetLeader() == nil {
+		return nil, errors.New("its replica knows no leader")
+	}
+	return status, err
+}
+
+func (r replica) readIndex(ctx context.Context) (uint64, error) {
+	read, err := ask[*consensus.ReadIndexed](ctx, r.c, r.pid(), &consensus.ReadIndex{}, r.c.timeout)
+	return read.GetIndex(), err
+}
+
+// awaitApplied returns once the replica has applied an index, and so has its entry on disk.
+func (r replica) awaitApplied(ctx context.Context, index uint64) error {
+	for began := r.c.env.Boot(); ; {
+		status, err := r.status(ctx)
+		if err != nil || status.GetApplied() >= index {
+			return err
+		}
+		if r.c.env.Boot()-began >= r.c.quickTimeout() {
+			return fmt.Errorf("its replica has applied index %d, but %d is committed", status.GetApplied(), index)
+		}
+		if err := r.c.sleep(ctx, applyInterval); err != nil {
+			return err
+		}
+	}
+}
+
+// takeFreshSnapshot makes the replica take a snapshot with all writes that were acknowledged before the call.
+func (r replica) takeFreshSnapshot(ctx context.Context) error {
+	if _, err := r.statusWithLeader(ctx); err != nil {
+		return err
+	}
+	index, err := r.readIndex(ctx)
+	if err != nil {
+		return err
+	}
+	for began := r.c.env.Boot(); err == nil; {
+		var status *consensus.Status
+		if status, err = r.status(ctx); err != nil {
+			break
+		}
+		switch waited := r.c.env.Boot() - began; {
+		case status.GetSnapshotIndex() >= index:
+			r.group.index = index
+			r.group.size = status.GetSnapshotBytes()
+			return nil
+		case waited >= snapshotTimeout:
+			return fmt.Errorf("its replica has not written a snapshot within %v", snapshotTimeout)
+		case status.GetWriteMs() >= r.c.timeout.Milliseconds():
+			return fmt.Errorf("its disk has not finished a write for %d ms", status.GetWriteMs())
+		case status.GetApplied() >= index:
+			err = r.requestSnapshot(ctx, index)
+		case waited >= r.c.timeout:
+			return fmt.Errorf("its replica has applied index %d, but %d is acknowledged", status.GetApplied(), index)
+		default:
+			err = r.c.sleep(ctx, applyInterval)
+		}
+	}
+	return err
+}
+
+// requestSnapshot doesn't promise a snapshot at index: it may be large, or may have begun before the request.
+func (r replica) requestSnapshot(ctx context.Context, index uint64) error {
+	taken, err := ask[*consensus.SnapshotTaken](ctx, r.c, r.pid(), &consensus.TakeSnapshot{}, r.c.timeout)
+	if err != nil && !errors.Is(err, errNoAnswer) {
+		return err
+	}
+	if taken.GetIndex() >= index {
+		return nil
+	}
+	return r.c.sleep(ctx, applyInterval)
+}

@@ -21,25 +21,28 @@ const (
 
 var errSuperseded = errors.New("another attempt has begun")
 
-// task is work of the scheduler that waits for the bucket: an attempt or a check. It runs outside of the
-// actor, and sends the actor a job for all that it asks of the cluster.
+// task is work of the scheduler that waits for the cluster or the bucket: an attempt, a check or a census. It runs
+// outside of the actor, and sends the actor a job for all that touches the scheduler's state.
 type task struct {
 	*Schedule
 	scheduler *scheduler // only jobs may use what changes in it
-	c         *collector // the same
+	c         *cluster
 	system    *actor.ActorSystem
 	actor     *actor.PID
-	cancel    func() // only for the actor
+
+	// Only the actor uses these two.
+	cancel   func()
+	hasEnded bool
 
 	note note // as this task has last written it
 	// complain puts the error of a step that keeps failing into the note.
 	complain func(ctx context.Context, text string) error
 }
 
-// job is the part of a task that needs the actor. The task waits until run calls done.
+// job is the part of a task that runs in the actor.
 type job struct {
 	of  *task
-	run func(ctx actor.Context, done func(error))
+	run func() error
 }
 
 type (
@@ -57,7 +60,8 @@ func (*jobDone) IgnoreDeadLetterLogging() {}
 func (*taskEnded) IgnoreDeadLetterLogging() {}
 
 func (s *scheduler) newTask(ctx actor.Context) *task {
-	return &task{Schedule: s.Schedule, scheduler: s, c: newPointCollector(ctx, s.cfg), system: ctx.ActorSystem(), actor: ctx.Self()}
+	c := newPublicCluster(ctx, s.cfg)
+	return &task{Schedule: s.Schedule, scheduler: s, c: c, system: ctx.ActorSystem(), actor: ctx.Self()}
 }
 
 func (t *task) start(ctx actor.Context, run func(context.Context), complain func(context.Context, string) error) {
@@ -69,13 +73,13 @@ func (t *task) start(ctx actor.Context, run func(context.Context), complain func
 }
 
 // runs and stop are for the actor, and accept nil.
-func (t *task) runs() bool { return t != nil && !t.c.ended }
+func (t *task) runs() bool { return t != nil && !t.hasEnded }
 
-func (t *task) stop(ctx actor.Context) {
+func (t *task) stop() {
 	if t.runs() {
 		t.cancel()
-		t.c.endCut(ctx)
-		t.c.ended = true
+		t.c.releaseHolds()
+		t.hasEnded = true
 	}
 }
 
@@ -84,12 +88,11 @@ func (j *job) serve(ctx actor.Context) {
 		ctx.Respond(&jobDone{errSuperseded})
 		return
 	}
-	sender := ctx.Sender()
-	j.run(ctx, func(err error) { ctx.Send(sender, &jobDone{err}) })
+	ctx.Respond(&jobDone{j.run()})
 }
 
 // do runs a job in the actor, and waits for it.
-func (t *task) do(ctx context.Context, run func(actor.Context, func(error))) error {
+func (t *task) do(ctx context.Context, run func() error) error {
 	return t.await(ctx, &job{t, run})
 }
 
@@ -127,21 +130,23 @@ func oneLine(err error) string {
 	return strings.ToValidUTF8(text[:min(len(text), errorBytesMax)], "")
 }
 
-// changeNote runs change and written in the actor.
-func (t *task) changeNote(ctx context.Context, change func(*note) error, written func(actor.Context)) error {
-	var next note
-	err := t.do(ctx, func(ctx actor.Context, done func(error)) {
-		t.c.changeNote(ctx, change, func(n *note, err error) {
-			if err == nil {
-				next = *n
-				t.scheduler.observe(n)
-				written(ctx)
-			}
-			done(err)
-		})
+// changeNote runs change in the actor, and so does written, unless it is nil.
+func (t *task) changeNote(ctx context.Context, change func(*note) error, written func()) error {
+	n, err := t.c.changeNote(ctx, func(n *note) error {
+		return t.do(ctx, func() error { return change(n) })
+	})
+	if err != nil {
+		return err
+	}
+	err = t.do(ctx, func() error {
+		t.scheduler.observe(n)
+		if written != nil {
+			written()
+		}
+		return nil
 	})
 	if err == nil {
-		t.note = next
+		t.note = *n
 	}
 	return err
 }

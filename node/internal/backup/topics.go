@@ -11,7 +11,6 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/internal/backups/logcopy"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -40,25 +39,22 @@ func appendLogs(keys []logcopy.Key, t *metadata.Topic) []logcopy.Key {
 	return keys
 }
 
-// readTopics appends the logs of the topics after a name.
-func (c *collector) readTopics(ctx actor.Context, after string, keys []logcopy.Key, then func([]logcopy.Key, error)) {
-	query := consensus.NewQuery(&metadata.ListTopics{After: after})
-	ask(ctx, c, c.nodes[c.cfg.NodeID], actors.RaftName(c.own.name), query, c.timeout, func(answer *consensus.Answer, err error) {
-		list, err := consensus.Reply[*metadata.TopicList](answer, err)
+// readTopics returns the logs that belong in a backup.
+func (c *cluster) readTopics(ctx context.Context) (keys []logcopy.Key, _ error) {
+	for after := ""; ; {
+		request := &metadata.ListTopics{After: after}
+		page, _, err := query[*metadata.TopicList](ctx, c, c.self.replica(c.own), request, c.timeout)
 		if err != nil {
-			then(nil, fmt.Errorf("read the topics: %w", err))
-			return
+			return nil, fmt.Errorf("read the topics: %w", err)
 		}
-		for _, t := range list.GetTopics() {
+		for _, t := range page.GetTopics() {
 			keys = appendLogs(keys, t.GetTopic())
 			after = t.GetTopic().GetName()
 		}
-		if list.GetMore() {
-			c.readTopics(ctx, after, keys, then)
-			return
+		if !page.GetMore() {
+			return keys, nil
 		}
-		then(keys, nil)
-	})
+	}
 }
 
 // liveLog is what a backup has learned about a log in the cluster.

@@ -3,8 +3,6 @@ package backup
 import (
 	"context"
 
-	"github.com/asynkron/protoactor-go/actor"
-
 	"github.com/hupe1980/rivven-cluster/internal/backups/logcopy"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
@@ -23,6 +21,7 @@ func (s ownTopicsRefused) Describe(ctx context.Context, key logcopy.Key) (logcop
 	return s.Source.Describe(ctx, key)
 }
 
-func (c *collector) newLogSource(system *actor.ActorSystem) logcopy.Source {
-	return ownTopicsRefused{topiclog.BackupSource(system), c.cfg.IsOwnTopic}
+func (c *cluster) newLogReader() logReader {
+	system := c.system.ActorSystem
+	return logReader{ownTopicsRefused{topiclog.BackupSource(system), c.cfg.IsOwnTopic}, system, c.env}
 }
