@@ -2,6 +2,8 @@ package live
 
 import (
 	"context"
+	"fmt"
+	"runtime/debug"
 	"sync"
 	"sync/atomic"
 
@@ -12,6 +14,7 @@ import (
 
 // Each calls do for 0 to count-1, with up to limit calls at a time, and returns when they have. It begins no call
 // after ctx has ended. In a simulation the calls run in tasks that the seed schedules, and they may wait with ctx.
+// If a call panics, Each panics once the others have returned.
 func Each(ctx context.Context, system *actors.System, count, limit int, do func(i int)) {
 	var taken atomic.Int64
 	work := func() {
@@ -24,12 +27,21 @@ func Each(ctx context.Context, system *actors.System, count, limit int, do func(
 		work()
 		return
 	}
+	var failure atomic.Pointer[string]
+	defer func() {
+		if reason := failure.Load(); reason != nil {
+			panic(*reason)
+		}
+	}()
 	// start calls done when the last worker has returned.
 	start := func(done func()) {
 		var returned atomic.Int64
 		for range workers {
 			system.Go("each", 0, func(context.Context) {
 				defer func() {
+					if reason := recover(); reason != nil {
+						failure.CompareAndSwap(nil, new(fmt.Sprintf("%v\n%s", reason, debug.Stack())))
+					}
 					if returned.Add(1) == int64(workers) {
 						done()
 					}

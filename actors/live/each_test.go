@@ -2,6 +2,7 @@ package live_test
 
 import (
 	"context"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -31,6 +32,21 @@ func TestEachKeepsItsLimitAndEndsWithItsContext(t *testing.T) {
 			if took := time.Since(began); calls.Load() != int64(c.wantCalls) || took.Seconds() != float64(c.wantSeconds) {
 				t.Errorf("%+v: %d calls in %v", c, calls.Load(), took)
 			}
+		}
+	})
+}
+
+func TestEachPassesAPanicOn(t *testing.T) {
+	system := live.NewSystem()
+	defer system.Shutdown()
+	defer func() {
+		if reason, _ := recover().(string); !strings.HasPrefix(reason, "call 2") {
+			t.Errorf("the caller has got the panic %q", reason)
+		}
+	}()
+	live.Each(t.Context(), system, 4, 2, func(i int) {
+		if i == 2 {
+			panic("call 2")
 		}
 	})
 }
