@@ -23,6 +23,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
 	"github.com/hupe1980/rivven-cluster/internal/web/callctx"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/replica"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/limits"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
@@ -48,6 +49,7 @@ type Local struct {
 	number    uint64 // of the last request
 	level     uint32 // the feature level
 	from      localCaller
+	random    *rand.PCG
 	// running is the attempt whose function is executing. If that calls the harness, no further attempt may start.
 	running  *localAttempt
 	attempts []*localAttempt           // the running attempt, and those that sleep in virtual time
@@ -61,7 +63,8 @@ type Local struct {
 // IDRetention and Settings of each partition.
 func NewLocal(now time.Time, kinds []turn.Partition) *Local {
 	l := &Local{kinds: map[string]*Kind{}, nowMs: now.UnixMilli(), startedMs: now.UnixMilli(), level: math.MaxUint32, windows: map[string]*limits.Window{}}
-	shared := runner{l, rand.New(rand.NewPCG(1, 1))} //nolint:gosec // tests replay
+	l.random = rand.NewPCG(1, 1)
+	shared := runner{l, rand.New(l.random)} //nolint:gosec // tests replay
 	ReportTo(l, boundary.Test{Fail: func(string) {}, Remark: func(string) {}})
 	for _, p := range kinds {
 		p.Test, p.InHarness = &l.test, true
@@ -96,6 +99,19 @@ func KindNames(l *Local) []string { return slices.Sorted(maps.Keys(l.kinds)) }
 
 // SetLevel sets the feature level of the following turns, as if the cluster had older nodes.
 func SetLevel(l *Local, level uint32) { l.level = level }
+
+// Resume replaces the time and the states of kinds, as if the cluster had started again on stored data.
+func Resume(l *Local, now time.Time, states map[string]replica.State) {
+	l.nowMs = now.UnixMilli()
+	l.random.Seed(2, 2) // another harness has drawn the ids in the states
+	for name, k := range l.kinds {
+		if state, ok := states[name]; ok {
+			k.State = state
+		}
+		k.Caller.Incarnation++
+		k.Jobs.Reset()
+	}
+}
 
 // Deploy replaces the handler and the settings of a kind, as if a new version of the app had become its leader. It
 // restarts the kind's background jobs.
