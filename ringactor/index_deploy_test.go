@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness/oldstates"
 )
 
 // prices is a program that keeps prices in euros, or from version 2 on in cents.
@@ -33,17 +33,15 @@ func newPrices(factor int) prices {
 	return p
 }
 
-// stock returns a harness with 600 keys that cost 5 euros, whose index was made at a feature level.
-func stock(t *testing.T, level uint32) (operator, prices) {
+// stock returns a harness with 600 keys that cost 5 euros.
+func stock(t *testing.T) (operator, prices) {
 	o, p := operator{t, ringactor.NewHarness(t, ringactor.Define[int]("c").Kind)}, newPrices(0)
-	harness.SetLevel(o.local(), level)
 	ringactor.Deploy(o.Harness, p.Kind)
 	for i := range 600 {
 		if _, err := p.set.Request(t.Context(), o.Harness, fmt.Sprint(i), 5); err != nil {
 			t.Fatal(err)
 		}
 	}
-	harness.SetLevel(o.local(), 5)
 	return o, p
 }
 
@@ -61,7 +59,7 @@ func (o operator) expectCount(p prices, price, want int) {
 }
 
 func TestAMigrationFillsTheIndexesAgain(t *testing.T) {
-	o, euros := stock(t, 5)
+	o, euros := stock(t)
 	cents := newPrices(100)
 	o.expectCount(cents, 500, notReady)
 	ringactor.Deploy(o.Harness, cents.Kind)
@@ -81,7 +79,8 @@ func TestAMigrationFillsTheIndexesAgain(t *testing.T) {
 
 func TestAnOlderIndexAnswersUntilItsCheckFindsAFault(t *testing.T) {
 	for factor, during := range map[int]int{1: 600, 100: notReady} {
-		o, _ := stock(t, 4)
+		o := operator{t, ringactor.NewHarness(t, newPrices(0).Kind)}
+		oldstates.Load(t, o.local(), "index-level-4") // the stock, whose index doesn't name the version of its states
 		migrated := newPrices(factor)
 		ringactor.Deploy(o.Harness, migrated.Kind)
 		o.expectCount(migrated, 5*factor, during)
@@ -91,7 +90,7 @@ func TestAnOlderIndexAnswersUntilItsCheckFindsAFault(t *testing.T) {
 }
 
 func TestAQueryNamesAnUnreadableKeyAndCanSkipIt(t *testing.T) {
-	o, wide := stock(t, 5)
+	o, wide := stock(t)
 	_, _ = wide.set.Request(t.Context(), o.Harness, "large", -1000)
 	narrow := ringactor.Define[int8]("c")
 	value := func(price *int8) ringactor.Tuple { return ringactor.Values(*price) }

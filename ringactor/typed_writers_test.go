@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness/oldstates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
 
@@ -168,12 +168,10 @@ func TestAcceptedWorkWaitsForAProgramThatFits(t *testing.T) {
 	wantBooked(t, h, old.clerks, 300)
 }
 
-func TestLevel5StoresNeitherWritersNorInputs(t *testing.T) {
+func TestOldRecordsWithoutWritersAndInputsAreNotCompared(t *testing.T) {
 	old := newTillApp(sumInCents{500})
 	h := ringactor.NewHarness(t, old.tills.Kind)
-	harness.SetLevel(ringactor.LocalOf(h), 5)
-	wantError(t, onlyError(old.remind.Request(t.Context(), h, "a", 1, ringactor.WithRequestID("1"))), nil, "")
-	harness.SetLevel(ringactor.LocalOf(h), 6)
+	oldstates.Load(t, ringactor.LocalOf(h), "writers-level-5") // "a" has had remind(1) with the request id "1"
 	ringactor.Deploy(h, newTillApp(sumAsAmount{}).tills.Kind)
 	wantError(t, onlyError(old.remind.Request(t.Context(), h, "a", 2, ringactor.WithRequestID("1"))), nil, "")
 	h.Advance(time.Hour)

@@ -11,9 +11,6 @@ type HostGroups struct {
 	// once. For a group that it does not know yet, because the metadata are not up to date, it returns true and Version 0: then nothing changes. It is safe for
 	// concurrent use.
 	Locate func(group string) (HostedGroup, bool)
-	// OnDisk says that states may move to disk, because no node goes back to a version that keeps
-	// them in memory.
-	OnDisk bool
 	// Changed, unless it is nil, names the only groups of which Groups and Locate say something else than in the sender's
 	// last message. The actor then looks only at those.
 	Changed []string

@@ -63,8 +63,7 @@ type Replica struct {
 	cluster atomic.Pointer[leader.Cluster]
 }
 
-// SetFeatureLevel tells the server the feature level that all nodes have. Until it is 3, the server
-// proposes only entries that every version applies.
+// SetFeatureLevel tells the server the feature level that all nodes have.
 func (r *Replica) SetFeatureLevel(level uint32) { r.inner.Level.Store(level) }
 
 // SetCluster tells the server where messages go. The partition manager calls it before the server

@@ -338,3 +338,26 @@ func TestMinFeatureLevel(t *testing.T) {
 		}
 	}
 }
+
+// Nodes below feature level 6 couldn't declare their partition actors, so old entries count on them to run all.
+func TestNodesThatCouldNotDeclareTheirActorsRunThem(t *testing.T) {
+	for level, runs := range map[uint32]bool{5: true, 6: false} {
+		w := newWorld(t, 0)
+		for id := uint64(1); id <= 4; id++ {
+			n := node(id)
+			n.FeatureLevel = level
+			if id < 4 {
+				n.FeatureLevel = 6
+				n.ActorTopics = []string{"orders"}
+			}
+			w.must(&RegisterNode{Node: n})
+		}
+		w.must(orders())
+		raise := &UpdateTopicConfig{Name: "orders", ReplicationFactor: new(uint32(4))}
+		if runs {
+			w.must(raise)
+		} else {
+			w.refused(ReasonNodeUnavailable, raise)
+		}
+	}
+}

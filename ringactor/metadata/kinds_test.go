@@ -155,11 +155,6 @@ func TestManyKinds(t *testing.T) {
 	w.refused(ReasonInvalid, &RegisterNode{Node: n})
 	w.must(Registration(n))
 	w.must(&UpdateNode{NodeId: 1, Generation: 1, Drain: proto.Bool(true)})
-	for _, command := range []proto.Message{Registration(n), create("a", true)} {
-		if level, _ := CommandLevel(command); level != LevelManyKinds {
-			t.Errorf("%T has level %d, want %d", command, level, LevelManyKinds)
-		}
-	}
 	if restored, err := ReadState(bytes.NewReader(written(t, w.state))); err != nil || restored.Digest() != w.state.Digest() {
 		t.Errorf("the restored state differs: %v", err)
 	}
@@ -180,21 +175,6 @@ func TestNodeKinds(t *testing.T) {
 	w.must(&UpdateNode{NodeId: 1, Generation: 1, Kinds: &KindNames{}})
 	if got := w.state.Node(1).Kinds; len(got) != 0 {
 		t.Errorf("node 1 runs %v", got)
-	}
-}
-
-func TestCommandsForKindsNeedLevel2(t *testing.T) {
-	withKinds := node(1)
-	withKinds.Kinds = []string{"cart"}
-	for want, commands := range map[uint32][]proto.Message{
-		1: {&RegisterNode{Node: node(1)}, &UpdateNode{}, &CreateTopic{}, &Noop{}},
-		2: {&RegisterNode{Node: withKinds}, &UpdateNode{Kinds: &KindNames{}}, &CreateKind{}, &DeleteKind{}, &MoveKindPartition{}, &SettleKindPartition{}},
-	} {
-		for _, c := range commands {
-			if level, ok := CommandLevel(c); !ok || level != want {
-				t.Errorf("%T %v has level %d, want %d", c, c, level, want)
-			}
-		}
 	}
 }
 

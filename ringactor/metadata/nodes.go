@@ -6,7 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Registration returns the command that registers a node, at the lowest feature level that allows its kinds.
+// Registration returns the command that registers a node.
 func Registration(n *Node) *RegisterNode {
 	return &RegisterNode{Node: n, ManyKinds: len(n.GetKinds()) > MaxNodeKinds}
 }

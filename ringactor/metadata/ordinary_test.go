@@ -14,9 +14,6 @@ func TestOnlyThePresentGroupGetsTokens(t *testing.T) {
 	w := newWorld(t, 3)
 	create := carts()
 	create.Type = KindActors
-	if level, _ := CommandLevel(create); level != LevelCoordination {
-		t.Errorf("a node of level %d would have to apply it", level)
-	}
 	var last uint64
 	issue := func() *IssueToken {
 		group := w.state.Kind("cart").Group(w.state.KindPartition("cart", 1)).Name()
@@ -59,7 +56,7 @@ func TestOwnerWithTheHighestTokenStays(t *testing.T) {
 		t.Errorf("after a late record, the partition is %v", p)
 	}
 	for _, command := range []proto.Message{late, &CreateKind{Type: KindPerPartition, ManyKinds: true}} {
-		if level, _ := CommandLevel(command); level != featurelevel.PerPartition {
+		if level, _ := CommandLevel(command); level != featurelevel.Floor {
 			t.Errorf("a node of level %d would have to apply %T", level, command)
 		}
 	}

@@ -38,7 +38,7 @@ func sampleWithKinds(t testing.TB) State {
 	w.must(carts())
 	w.must(&SettleKindPartition{Kind: "cart", Id: 101, Partition: 1, Version: 1})
 	w.must(&MoveKindPartition{Kind: "cart", Id: 101, Partition: 1, Version: 1, Replicas: on(1, 2, 3), Reason: "a node joined"})
-	w.must(&UpdateNode{NodeId: 1, Generation: 1, FeatureLevel: proto.Uint32(LevelKinds), Kinds: &KindNames{Names: []string{"cart", "lock"}}})
+	w.must(&UpdateNode{NodeId: 1, Generation: 1, FeatureLevel: proto.Uint32(2), Kinds: &KindNames{Names: []string{"cart", "lock"}}})
 	return w.state
 }
 

@@ -7,8 +7,6 @@ import (
 	"testing"
 
 	"google.golang.org/protobuf/proto"
-
-	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 )
 
 func settings(keysAndValues ...string) (list []*TopicSetting) {
@@ -71,7 +69,7 @@ func TestSettingsAreBounded(t *testing.T) {
 	}
 }
 
-func TestSettingsNeedTheirLevelAndRoom(t *testing.T) {
+func TestSettingsNeedRoom(t *testing.T) {
 	w := withSettings(t, settings("k", "ab"))
 	for command, grows := range map[proto.Message]bool{
 		&CreateTopic{Name: "other", Settings: settings("k", "")}:                                   true,
@@ -81,8 +79,8 @@ func TestSettingsNeedTheirLevelAndRoom(t *testing.T) {
 		&UpdateTopicConfig{Name: "orders", SetSettings: settings("k", "cd")}:                       false,
 		&UpdateTopicConfig{Name: "orders", RemoveSettings: []string{"k"}}:                          false,
 	} {
-		if level, _ := CommandLevel(command); level != featurelevel.TopicSettings || w.state.Grows(command) != grows {
-			t.Errorf("%v has level %d and grows: %t", command, level, w.state.Grows(command))
+		if w.state.Grows(command) != grows {
+			t.Errorf("%v grows: %t", command, w.state.Grows(command))
 		}
 	}
 }

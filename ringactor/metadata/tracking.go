@@ -13,21 +13,6 @@ import (
 // maxCopies bounds the replicas of a tracked partition. Moves and recoveries take it above its replication factor.
 const maxCopies = 4 * MaxReplicationFactor
 
-// needsTracking reports whether a command needs featurelevel.Tracking.
-func needsTracking(command proto.Message) bool {
-	switch c := command.(type) {
-	case *ReportReplicas, *SteerPartitions, *RecoverTopics, *MovePartition, *CancelMove, *ElectLeader, *TrackTopic:
-		return true
-	case *RegisterNode:
-		return len(c.GetNode().GetTopicPatterns())+len(c.GetNode().GetActorTopics()) > 0
-	case *CreateTopic:
-		return c.GetCluster() != ""
-	case *UpdateTopicConfig:
-		return c != nil && c.ReplicationFactor != nil
-	}
-	return false
-}
-
 // applyTracking applies the commands of tracking.proto, and passes the others on.
 func (s *transition) applyTracking(command proto.Message) (proto.Message, error) {
 	switch c := command.(type) {

@@ -3,8 +3,6 @@ package metadata
 import (
 	"slices"
 	"testing"
-
-	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 )
 
 // tracked has four nodes that declare all topics. Node 1 leads orders/0, and each node's copy has its number as the id.
@@ -25,7 +23,7 @@ func tracked(t testing.TB) *world {
 func (w *world) declare(ids ...uint64) {
 	for _, id := range ids {
 		n := node(id)
-		n.FeatureLevel, n.TopicPatterns, n.Generation = featurelevel.Tracking, []string{"*"}, w.state.Node(id).GetGeneration()+1
+		n.FeatureLevel, n.TopicPatterns, n.Generation = 6, []string{"*"}, w.state.Node(id).GetGeneration()+1
 		w.must(&RegisterNode{Node: n})
 	}
 }

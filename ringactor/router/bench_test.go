@@ -35,7 +35,7 @@ func BenchmarkRequest(b *testing.B) {
 				case m.GetTerm() == 0:
 					ctx.Respond(&protocol.Redirect{Group: "cart.7.0", Term: 1, Leader: &consensus.Peer{NodeId: 1}})
 				default:
-					replies := &protocol.Replies{Group: "cart.7.0", Stream: m.GetStream()}
+					replies := &protocol.Replies{Group: "cart.7.0", Incarnation: 1, Stream: m.GetStream()}
 					for _, q := range m.GetRequests() {
 						replies.Replies = append(replies.Replies, &protocol.Reply{Number: q.GetNumber(), Message: q.GetMessage()})
 					}

@@ -179,7 +179,7 @@ func (k *kindRoute) whyWaiting(q *request) string {
 	case k.r.table == nil:
 		return "this node has not loaded the metadata yet"
 	case k.announced():
-		return fmt.Sprintf("kind %q is not created yet: it waits for more nodes that run it, or for the upgrade of all nodes", k.name)
+		return fmt.Sprintf("kind %q is not created yet: it waits for more nodes that run it", k.name)
 	}
 	return fmt.Sprintf("there is no kind %q yet", k.name)
 }

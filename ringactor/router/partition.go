@@ -252,7 +252,7 @@ func (p *partitionRoute) onReplies(ctx actor.Context, node uint64, m *protocol.R
 		p.r.onReplied(ctx, m.GetReplied())
 		return
 	}
-	if !p.isCurrent(node, m.GetStream()) || m.GetIncarnation() != 0 && m.GetIncarnation() != p.r.cfg.Incarnation { // older versions don't say it
+	if !p.isCurrent(node, m.GetStream()) || m.GetIncarnation() != p.r.cfg.Incarnation {
 		return
 	}
 	p.redirects = 0

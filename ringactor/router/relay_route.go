@@ -51,7 +51,7 @@ func (p *partitionRoute) transmit(ctx actor.Context, traced *actors.Traces, m *p
 
 // probeThrough asks a silent leader through a replica that follows it.
 func (p *partitionRoute) probeThrough(ctx actor.Context, via, leader uint64) {
-	if p.search.rounds < relayAfterRounds && via != p.relay.via || !p.r.knowsRelays(via) || !p.r.knowsRelays(leader) {
+	if p.search.rounds < relayAfterRounds && via != p.relay.via || !p.r.isPeer(via) || !p.r.isPeer(leader) {
 		return
 	}
 	if !slices.Contains(p.relay.asked, via) {

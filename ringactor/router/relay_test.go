@@ -1,7 +1,6 @@
 package router
 
 import (
-	"strings"
 	"testing"
 	"time"
 
@@ -10,7 +9,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/router/internal/relaypb"
 )
@@ -43,23 +41,6 @@ func TestRelayIsReplacedAndLeft(t *testing.T) {
 	}
 }
 
-func TestOlderNodesGetNoRelayedMessages(t *testing.T) {
-	for _, tc := range []struct {
-		older []uint64
-		want  string
-	}{{[]uint64{2}, "did x"}, {[]uint64{2, 3}, "did not answer"}, {[]uint64{1}, "did not answer"}} {
-		w, c := cutWorld(t)
-		for _, id := range tc.older {
-			w.table.nodes[id].FeatureLevel = featurelevel.RelayedRequests - 1
-		}
-		c.request("cart", "a", wrapperspb.String("x"))
-		w.run(DefaultTimeout + time.Second)
-		if !strings.Contains(c.text(), tc.want) {
-			t.Errorf("older nodes %v: %s", tc.older, c.text())
-		}
-	}
-}
-
 func TestOnlyReplicasRelay(t *testing.T) {
 	for relay, effects := range map[int]int{2: 1, 5: 0} {
 		w, _ := cutWorld(t)
@@ -79,7 +60,7 @@ func TestOnlyTheRelayThatWasAskedAnswers(t *testing.T) {
 	c.request("cart", "a", wrapperspb.String("x"))
 	w.run(time.Second)
 	for stream := range uint64(10) {
-		replies := &protocol.Replies{Stream: stream, Replies: []*protocol.Reply{{Number: 1}}}
+		replies := &protocol.Replies{Incarnation: 2, Stream: stream, Replies: []*protocol.Reply{{Number: 1}}}
 		w.nodes[2].system.Root.Send(actor.NewPID("n4:1", actors.NameRouter), &relaypb.Relayed{Group: "cart.7.0", From: 1, Replies: replies})
 	}
 	w.run(5 * time.Second)

@@ -14,7 +14,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	sim "github.com/hupe1980/rivven-cluster/testkit/world"
@@ -81,7 +80,7 @@ func newWorld(t testing.TB, seed uint64, nodes int, limits Limits) *world {
 		if n.router, err = n.Spawn(props, "any"); err != nil {
 			t.Fatal(err)
 		}
-		w.table.nodes[n.id] = &metadata.Node{NodeId: n.id, Address: n.address(), FeatureLevel: featurelevel.RelayedRequests}
+		w.table.nodes[n.id] = &metadata.Node{NodeId: n.id, Address: n.address()}
 		w.nodes = append(w.nodes, n)
 	}
 	return w

@@ -13,7 +13,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/testkit"
@@ -130,69 +129,11 @@ func TestBadSettingsChangeNothing(t *testing.T) {
 	})
 }
 
-func TestSettingsNeedAllNodesUpgraded(t *testing.T) {
+func TestProtectionHoldsAtOnce(t *testing.T) {
 	operate(t, true, func(o *operator) {
-		o.Node(3).Crash(testkit.KeepPageCache)
-		o.RunFor(time.Minute)
-		o.propose(&metadata.UpdateNode{NodeId: 3, Generation: o.View().Table().Node(3).Generation, FeatureLevel: new(uint32(featurelevel.Tracking))})
-		o.RunFor(time.Second)
-		o.do("refusals", func(ctx context.Context, c *topic.Client) {
-			o.expectRefusal("needs feature level 7, but the cluster has 6", c.Create(ctx, "t", topic.Config{Partitions: 1, Settings: &topic.Settings{"k": "v"}}))
-			o.expect(nil, c.Create(ctx, "t", topic.Config{Partitions: 1, Settings: &topic.Settings{}}))
-			o.expectRefusal("needs feature level 7, but node 3 has level 6", c.Update(ctx, "t", changing(topic.Settings{"k": "v"})))
-			o.expectRefusal("needs feature level 7, but node 3 has level 6", c.Update(ctx, "t", changing(nil, "k")))
-			o.expect(nil, c.Update(ctx, "t", topic.Update{MinInSync: 1, Settings: &topic.SettingsChange{}}))
-		})
-		o.Node(3).Restart()
-		o.RunFor(20 * time.Second)
-		o.do("upgraded", func(ctx context.Context, c *topic.Client) {
-			o.expect(nil, c.Update(ctx, "t", changing(topic.Settings{"k": "v"})))
-		})
-	})
-}
-
-func TestNewSettingsAndRollCallsWaitForTheLastNode(t *testing.T) {
-	operate(t, true, func(o *operator) {
-		o.Node(3).Crash(testkit.KeepPageCache)
-		o.RunFor(time.Minute)
-		o.propose(&metadata.UpdateNode{NodeId: 3, Generation: o.View().Table().Node(3).Generation, FeatureLevel: new(uint32(featurelevel.TopicSettings))})
-		o.RunFor(time.Second)
-		o.do("refusals", func(ctx context.Context, c *topic.Client) {
-			o.expect(nil, c.Create(ctx, "t", topic.Config{Partitions: 1, Settings: &topic.Settings{"log.max_age": "7d"}}))
-			for _, settings := range []topic.Settings{{"log.max_age": "7D"}, {"log.max_age": "1w"}, {"log.compression": "none"}} {
-				o.expectRefusal("needs feature level 8", c.Create(ctx, "u", topic.Config{Partitions: 1, Settings: &settings}))
-				o.expectRefusal("needs feature level 8", c.Update(ctx, "t", changing(settings)))
-			}
-		})
-		o.later()
-		before := o.View().Table().Topic("t")
-		o.Node(3).Restart()
-		o.RunFor(20 * time.Second)
-		if after := o.View().Table().Topic("t"); !before.RanksCopies || before.ConfirmsDrops || !after.ConfirmsDrops {
-			t.Errorf("the topic is %v before the upgrade, and %v after it", before, after)
-		}
-		o.do("upgraded", func(ctx context.Context, c *topic.Client) {
-			o.expect(nil, c.Update(ctx, "t", changing(topic.Settings{"log.max_age": "1w", "log.compression": "s2"})))
-		})
-	})
-}
-
-func TestProtectionWaitsForTheLastNodeAndHoldsAtOnce(t *testing.T) {
-	operate(t, true, func(o *operator) {
-		protected := topic.Settings{"log.protected": "true"}
-		o.Node(3).Crash(testkit.KeepPageCache)
-		o.RunFor(time.Minute)
-		o.propose(&metadata.UpdateNode{NodeId: 3, Generation: o.View().Table().Node(3).Generation, FeatureLevel: new(uint32(featurelevel.LogRepair))})
-		o.RunFor(time.Second)
-		o.do("refusals", func(ctx context.Context, c *topic.Client) {
+		o.do("protection", func(ctx context.Context, c *topic.Client) {
 			o.expect(nil, c.Create(ctx, "t", topic.Config{Partitions: 1}))
-			o.expectRefusal("needs feature level 9", c.Create(ctx, "u", topic.Config{Partitions: 1, Settings: &protected}))
-			o.expectRefusal("needs feature level 9", c.Update(ctx, "t", changing(protected)))
-		})
-		o.Node(3).Restart()
-		o.RunFor(20 * time.Second)
-		o.do("upgraded", func(ctx context.Context, c *topic.Client) {
-			o.expect(nil, c.Update(ctx, "t", changing(protected)))
+			o.expect(nil, c.Update(ctx, "t", changing(topic.Settings{"log.protected": "true"})))
 			o.expectRefusal("is protected", c.Delete(ctx, "t"))
 			o.expect(nil, c.Update(ctx, "t", changing(topic.Settings{"log.protected": "false"})))
 			o.expect(nil, c.Delete(ctx, "t"))

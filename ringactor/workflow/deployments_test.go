@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 )
 
@@ -62,19 +61,17 @@ func TestBothRulesForSignalsAreOffered(t *testing.T) {
 		_, err := workflow.First(w, second, w.After(24*time.Hour))
 		return "paid", err
 	}
-	r, log := newRig(t, twoApprovals), &warnings{T: t}
-	r.Harness = ringactor.NewHarness(log, r.flow.Kind)
+	r := newRig(t, twoApprovals)
 	run := r.start("a", 0)
 	r.say(run, "ann")
 	r.expect(run, "completed paid")
-	r.expectNote(run, "EagerSignals")
-	if log.count != 1 {
-		t.Errorf("%d warnings were logged", log.count)
-	}
-	for _, level := range []uint32{5, 6} {
+	for _, isOld := range []bool{true, false} {
 		r = newRig(t, twoApprovals, workflow.EagerSignals())
-		harness.SetLevel(r.runtime(), level)
-		run = r.start("a", 0)
+		if isOld {
+			run = r.resume("eager-signals-level-5", "a") // it has just started
+		} else {
+			run = r.start("a", 0)
+		}
 		r.say(run, "ann")
 		r.expect(run, "running")
 		r.say(run, "bob")

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
@@ -56,7 +55,7 @@ func TestAnAbandonedCallIsCompensatedOrReported(t *testing.T) {
 }
 
 func TestTheBranchOfAFinishedUpdateEndsWithItsRun(t *testing.T) {
-	for level, want := range map[uint32]string{5: "running", 6: "completed"} {
+	for isOld, want := range map[bool]string{true: "running", false: "completed"} {
 		d := newDesk(t, func(_ *desk, w *workflow.Run, _ int) (string, error) {
 			edit.Handle(w, nil, func(w *workflow.Run, in string) (string, error) {
 				workflow.Go(w, sequence("24h", "nag", "24h", "nag"))
@@ -64,10 +63,13 @@ func TestTheBranchOfAFinishedUpdateEndsWithItsRun(t *testing.T) {
 			})
 			return said.Receive(w, 0)
 		})
-		harness.SetLevel(d.runtime(), level)
-		run := d.start("a", 0)
-		d.edit(run, "x", "=x")
-		harness.SetLevel(d.runtime(), 6) // an open run keeps its rules
+		var run workflow.Handle[string]
+		if isOld { // an open run keeps its rules
+			run = d.resume("finished-update-level-5", "a")
+		} else {
+			run = d.start("a", 0)
+			d.edit(run, "x", "=x")
+		}
 		d.say(run, "")
 		d.Advance(25 * time.Hour)
 		d.expect(run, want)

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 )
 
@@ -52,7 +51,8 @@ func newLoggingRig(t *testing.T, f body, options ...workflow.Option) (*rig, *log
 }
 
 func TestALoggerIsSilentInReplays(t *testing.T) {
-	for _, level := range []uint32{4, 5} {
+	const round = "0, 1, 2, 3, 4, 5, 6, 7, 8, 9, end"
+	for isOld, want := range map[bool]string{false: round + ", " + round, true: "end"} {
 		r, log := newLoggingRig(t, func(w *workflow.Run, in int) (string, error) {
 			defer w.Logger().Info("end")
 			for i := range 10 {
@@ -64,11 +64,15 @@ func TestALoggerIsSilentInReplays(t *testing.T) {
 			}
 			return said.Receive(w, 0)
 		})
-		harness.SetLevel(r.runtime(), level)
-		run := r.start("a", 1)
+		var run workflow.Handle[string]
+		if isOld { // it waits for its signal, and hasn't stored how far it has logged
+			run = r.resume("logger-level-4", "a")
+		} else {
+			run = r.start("a", 1)
+		}
 		r.expect(run, "running")
 		r.say(run, "done")
-		log.expect("0, 1, 2, 3, 4, 5, 6, 7, 8, 9, end, 0, 1, 2, 3, 4, 5, 6, 7, 8, 9, end")
+		log.expect(want)
 	}
 }
 

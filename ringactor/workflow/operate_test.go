@@ -14,9 +14,17 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness/oldstates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 )
+
+// resume goes on from a state that an old release has stored, and returns the handle of a run in it.
+func (r *rig) resume(state, id string) workflow.Handle[string] {
+	r.t.Helper()
+	oldstates.Load(r.t, r.runtime(), state)
+	return r.flow.Run(r.Harness, id)
+}
 
 // runtime is for the feature levels and the operators that a harness doesn't offer.
 func (r *rig) runtime() *harness.Local {
@@ -425,35 +433,30 @@ func TestARunOfTheFirstRulesKeepsItsPathAndItsSignals(t *testing.T) {
 		}
 		return "", workflow.Continue(w, round+1)
 	})
-	harness.SetLevel(s.runtime(), 4)
-	run := s.start("a", 0)
-	s.must(other.Send(t.Context(), run, "swallowed"))
-	s.say(run, "a")
-	s.Advance(time.Second)
-	harness.SetLevel(s.runtime(), 5)
+	// The run has had the signals "swallowed" as Other and then "a", has charged "a", and sleeps for the second time.
+	run := s.resume("signals-level-4", "a")
 	s.Advance(time.Second)
 	s.expectUnread(run, "map[Other:1]")
 	s.say(run, "b")
 	s.say(run, "c")
 	s.Advance(time.Minute)
-	s.expectDone("a b swallowed c")
+	s.expectDone("b swallowed c")
 }
 
 func TestAnActivityFromBeforeAnUpgradeKeepsItsIDOrIsNotRetried(t *testing.T) {
 	s := newShop(t, func(_ *shop, w *workflow.Run, minutes int) (string, error) {
 		return workflow.Do(w, charge, w.ID(), ringactor.Timeout(time.Duration(minutes)*time.Minute)).Get()
 	})
-	harness.SetLevel(s.runtime(), 4)
 	s.fail("", errors.New("down"))
-	before, after := s.start("before", 1), s.start("after", 2)
-	s.Advance(time.Minute)
-	harness.SetLevel(s.runtime(), 5)
+	// Both runs have failed to charge for a minute, which is the timeout of "before". "after" has another minute.
+	before, after := s.resume("activities-level-4", "before"), s.flow.Run(s.Harness, "after")
 	s.Advance(time.Minute)
 	s.fail("", nil)
 	s.expectNoRetry(before)
 	s.must(after.Retry(t.Context()))
 	s.expectDone("after")
-	s.expectIDs(2)
+	s.ids = append(s.ids, "490f4dcaf8a509c5ef1e7da7935e9b56") // the id of its attempts before the upgrade
+	s.expectIDs(1)
 }
 
 func TestASignalIsUnreadUntilAllReturnsIt(t *testing.T) {

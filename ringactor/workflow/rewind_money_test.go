@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 )
 
@@ -251,12 +250,6 @@ func TestWhatElseARewoundRunOwes(t *testing.T) {
 		s.rewind(run, carelessly(c.to, c.id))
 		s.expectReport(run, c.owed)
 	}
-}
-
-func TestADebtNeedsItsFeatureLevel(t *testing.T) {
-	s, run := newTill(t, "Quote Charge/Refund", "")
-	harness.SetLevel(s.runtime(), 6)
-	s.expectNoRewind(run, carelessly("Quote", workflow.NewID), "feature level 7")
 }
 
 func TestAPlanNamesTheSignalsThatItKeeps(t *testing.T) {

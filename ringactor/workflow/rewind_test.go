@@ -12,7 +12,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 )
 
@@ -403,13 +402,8 @@ func TestTimeoutAndRetentionAfterARewind(t *testing.T) {
 func TestRunsOfEarlierLevelsCanBeRewound(t *testing.T) {
 	for _, level := range []uint32{4, 5} {
 		d := newDepot(t, waitingOrder)
-		harness.SetLevel(d.runtime(), level)
-		open, ended := d.start("open", 0), d.start("ended", 0)
-		d.say(ended, "!")
-		if _, err := open.Rewind(t.Context(), toLocate()); !errors.Is(err, ringactor.ErrUnavailable) || !strings.Contains(err.Error(), "level 6") {
-			t.Errorf("at level %d: %v", level, err)
-		}
-		harness.SetLevel(d.runtime(), 6)
+		// Both runs have called Locate once. "open" waits for its signal, and "ended" has had it.
+		open, ended := d.resume(fmt.Sprint("rewinds-level-", level), "open"), d.flow.Run(d.Harness, "ended")
 		if level == 4 {
 			d.expectNoRewind(open, workflow.Rewind{To: "Locate", ID: workflow.SameID}, "its id is no longer known")
 		}
@@ -417,7 +411,7 @@ func TestRunsOfEarlierLevelsCanBeRewound(t *testing.T) {
 		d.rewind(open, toLocate())
 		d.say(open, "!")
 		d.expect(open, "completed right!")
-		d.expectDone("at0 at1 at2 at3")
+		d.expectDone("at0 at1")
 		if level == 4 {
 			d.expectNoRewind(ended, toLocate(), "whether a parent has got its outcome")
 			continue

@@ -12,7 +12,6 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 )
 
@@ -67,11 +66,6 @@ func TestTheInputOfAScheduleIsMeasured(t *testing.T) {
 func TestFurtherSpellingsOfTimes(t *testing.T) {
 	for cron, want := range map[string]string{"0 2 * * 7": "Sun 02:00", "0 2 * * MON-7/2": "Sun 02:00", "0 2 * * 3,5-7": "Sat 02:00", "@every 1d": "Sun 00:00", "@every 0d12h": "Sat 12:00"} {
 		r := newScheduleRig(t)
-		harness.SetLevel(r.local, 5)
-		if err := r.flow.Schedule(t.Context(), r.Harness, "s", cron, 0); !errors.Is(err, ringactor.ErrUnavailable) {
-			t.Errorf("%s at level 5: %v", cron, err)
-		}
-		harness.SetLevel(r.local, 6)
 		r.set(cron, 0)
 		if got := r.describe().Next.Format("Mon 15:04"); got != want {
 			t.Errorf("%s is due on %s, want %s", cron, got, want)

@@ -302,9 +302,6 @@ func TestAScheduleRefusesWhatItCannotDo(t *testing.T) {
 	for _, name := range []string{"none", "run"} {
 		refused(r.flow.Scheduled(r.Harness, name).Pause(t.Context(), ""), ringactor.ErrNotFound, "no schedule")
 	}
-	harness.SetLevel(r.local, 4)
-	refused(r.flow.Schedule(t.Context(), r.Harness, "s", "@every 2s", 8), ringactor.ErrUnavailable, "level 5")
-	harness.SetLevel(r.local, 5)
 	r.Advance(3 * time.Hour)
 	r.expectTimes("run=1, 01T02:00Z=7")
 }

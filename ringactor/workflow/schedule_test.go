@@ -11,6 +11,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness/oldstates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
@@ -69,6 +70,15 @@ func (r scheduleRig) expectTimes(want string) {
 	}
 }
 
+// setDaily sets the schedule to daily with the input 7. An old one has only its reminder, and no timetable.
+func (r scheduleRig) setDaily(isOld bool) {
+	if isOld {
+		oldstates.Load(r.t, r.local, "schedule-level-4")
+	} else {
+		r.set(daily, 7)
+	}
+}
+
 func TestSettingAScheduleKeepsItsOverdueRun(t *testing.T) {
 	for name, c := range map[string]struct {
 		cron string
@@ -80,13 +90,11 @@ func TestSettingAScheduleKeepsItsOverdueRun(t *testing.T) {
 		"another expression": {"0 1 * * *", 8, "01T02:00Z=7, 02T01:00Z=8"},
 		"removed":            {"", 0, "01T02:00Z=7"},
 	} {
-		for _, levels := range [][2]uint32{{4, 4}, {4, 5}, {5, 5}} {
-			t.Run(fmt.Sprint(name, levels), func(t *testing.T) {
+		for _, isOld := range []bool{true, false} {
+			t.Run(fmt.Sprint(name, ", old ", isOld), func(t *testing.T) {
 				r := newScheduleRig(t)
-				harness.SetLevel(r.local, levels[0])
-				r.set(daily, 7)
+				r.setDaily(isOld)
 				harness.Stall(r.local, 3*time.Hour)
-				harness.SetLevel(r.local, levels[1])
 				r.set(c.cron, c.in)
 				r.set(c.cron, c.in)
 				r.Advance(24 * time.Hour)
@@ -97,14 +105,12 @@ func TestSettingAScheduleKeepsItsOverdueRun(t *testing.T) {
 }
 
 func TestAScheduleRunsOnceForMissedTimesAndRecordsTheOthers(t *testing.T) {
-	for levels, skips := range map[[2]uint32]string{{4, 4}: "", {4, 5}: ", 3 missed 01T02-03T02", {5, 5}: ", 3 missed 01T02-03T02"} {
+	for _, isOld := range []bool{true, false} {
 		r := newScheduleRig(t)
-		harness.SetLevel(r.local, levels[0])
-		r.set(daily, 7)
+		r.setDaily(isOld)
 		harness.Stall(r.local, 98*time.Hour-time.Millisecond)
-		harness.SetLevel(r.local, levels[1])
 		r.Advance(time.Millisecond)
-		r.expectTimes("04T02:00Z=7, 05T02:00Z=7" + skips)
+		r.expectTimes("04T02:00Z=7, 05T02:00Z=7, 3 missed 01T02-03T02")
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 )
 
@@ -43,9 +42,7 @@ func TestARunUnderTheFirstRulesKeepsItsPathPastASentinel(t *testing.T) {
 		}
 		return "passed", w.Sleep(time.Hour)
 	}
-	harness.SetLevel(r.local, 4)
-	old := r.start("old", 0)
-	harness.SetLevel(r.local, 5)
+	old := r.resume("sentinel-level-4", "old") // its activity has been refused, and it sleeps
 	r.Advance(time.Hour)
 	r.expect(old, "completed passed")
 	r.expect(r.start("new", 0), "completed matched")

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 )
 
@@ -209,37 +208,6 @@ func TestAStartFromOutsideIsChecked(t *testing.T) {
 	d.peek(d.run("a"), "", "missing")
 	post(`{"Value": "x"}`, http.StatusOK)
 	d.expect(d.run("a"), "completed 0x")
-}
-
-func TestComposingWaitsForFeatureLevel5(t *testing.T) {
-	d := newDesk(t, func(d *desk, w *workflow.Run, in int) (string, error) {
-		switch in {
-		case 0:
-			return notebook(d, w, 0)
-		case 1:
-			workflow.Start(w, d.flow.Using(workflow.Detached()), "", 0)
-		case 2:
-			workflow.Do(w, work, "a", ringactor.Retry(ringactor.MaxAttempts(1)))
-		case 3:
-			said.SendTo(w, d.flow.OrStart(0), "other", "")
-		}
-		return "", nil
-	})
-	harness.SetLevel(d.runtime(), 4)
-	old, waiting := d.start("old", 0), []workflow.Handle[string]{d.start("1", 1), d.start("2", 2), d.start("3", 3)}
-	d.peek(old, "", "=")
-	d.edit(old, "x", "unavailable")
-	d.edit(d.flow.OrStart(0).Run(d.Harness, "new"), "x", "unavailable")
-	d.expectOutcome("", d.inTurn(func(t *ringactor.Turn) { d.flow.CancelFrom(t, "old") }), "unavailable")
-	for _, run := range waiting {
-		d.expect(run, "needs feature level 5")
-	}
-	harness.SetLevel(d.runtime(), 5)
-	d.Advance(time.Minute)
-	d.edit(old, "x", "=x")
-	for _, run := range waiting {
-		d.expect(run, "completed")
-	}
 }
 
 func TestASignalForAChildDoesNotReachAStrangerWithItsID(t *testing.T) {

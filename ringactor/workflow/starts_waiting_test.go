@@ -10,8 +10,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/values/plain"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
@@ -248,23 +246,6 @@ func TestAnUpdateFromAKeyDoesNotHoldUpItsSignals(t *testing.T) {
 	d.Advance(10 * time.Second)
 	d.expect(run, "completed 1x")
 	d.expectStuck("busy: the run is about to continue")
-}
-
-func TestAStartIsPostponedOnlyOnceTheClusterIsUpgraded(t *testing.T) {
-	d := newDesk(t, func(_ *desk, w *workflow.Run, _ int) (string, error) {
-		workflow.Do(w, work, "slow")
-		return "old", nil
-	})
-	harness.SetLevel(d.runtime(), 4)
-	run := d.start("a", 0)
-	d.must(d.inTurn(func(t *ringactor.Turn) { // StartFrom would refuse to send this
-		t.Send("flow", "a", plain.NewType(plain.Name("flow", "_Start"), nil).Of([]byte(`{"Options":{"ReuseID":true}}`), nil))
-	}))
-	d.expectStuck("feature level 5")
-	harness.SetLevel(d.runtime(), 5)
-	d.Advance(5 * time.Second)
-	d.expectNote(run, "wait for the next run")
-	d.expectStuck("")
 }
 
 func TestWaitingMessagesBecomeDeadLettersInTheirOrder(t *testing.T) {

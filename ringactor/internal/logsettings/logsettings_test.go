@@ -50,41 +50,38 @@ func TestBadSettingSetsNoLimitAtAll(t *testing.T) {
 	}
 }
 
-func TestNewSettingsNeedTheirLevel(t *testing.T) {
+func TestSpellingsOfSettings(t *testing.T) {
 	const day = 24 * time.Hour
 	for _, c := range []struct {
 		key, value string
 		want       Retention
-		level      uint32
 	}{
-		{MaxAge, "7d", Retention{MaxAge: 7 * day}, 0},
-		{MaxBytes, "1GB", Retention{MaxBytes: 1e9}, 0},
-		{"owner", "1w", Retention{}, 0},
-		{MaxAge, "7D", Retention{MaxAge: 7 * day}, 8},
-		{MaxAge, "1w", Retention{MaxAge: 7 * day}, 8},
-		{MaxAge, "1.5W2d12H", Retention{MaxAge: 13 * day}, 8},
-		{Compression, "s2", Retention{Compress: true}, 8},
-		{"log.kafka.retention.ms", "1000", Retention{}, 11},
-		{Protected, "false", Retention{}, 9},
-		{Compression, "none", Retention{}, 8},
+		{MaxAge, "7d", Retention{MaxAge: 7 * day}},
+		{MaxBytes, "1GB", Retention{MaxBytes: 1e9}},
+		{"owner", "1w", Retention{}},
+		{MaxAge, "7D", Retention{MaxAge: 7 * day}},
+		{MaxAge, "1w", Retention{MaxAge: 7 * day}},
+		{MaxAge, "1.5W2d12H", Retention{MaxAge: 13 * day}},
+		{Compression, "s2", Retention{Compress: true}},
+		{"log.kafka.retention.ms", "1000", Retention{}},
+		{Protected, "false", Retention{}},
+		{Compression, "none", Retention{}},
 	} {
 		got, err := Parse(map[string]string{c.key: c.value})
-		if level := Level(c.key, c.value); got != c.want || level != c.level || err != nil {
-			t.Errorf("got %+v, level %d and error %v, want %+v", got, level, err, c)
+		if got != c.want || err != nil {
+			t.Errorf("got %+v and error %v, want %+v", got, err, c)
 		}
 	}
 }
 
-// FuzzMaxAge checks that an age which needs no new level has only the units that all versions know: days, and those of Go.
+// FuzzMaxAge checks that no text is taken for an age below the least.
 func FuzzMaxAge(f *testing.F) {
 	for _, seed := range []string{"7d", "1W2D", " 90s", "15250w1d", "-1h"} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		age, err := parseAge(text)
-		_, refused := time.ParseDuration(strings.Replace(strings.TrimSpace(text), "d", "h", 1))
-		if err == nil && (Level(MaxAge, text) == 0) != (refused == nil) {
-			t.Errorf("%q is %v and needs level %d, but Go says: %v", text, age, Level(MaxAge, text), refused)
+		if age, err := parseAge(text); err == nil && age < leastAge {
+			t.Errorf("%q is accepted as %v", text, age)
 		}
 	})
 }

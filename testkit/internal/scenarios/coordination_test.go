@@ -161,22 +161,6 @@ func TestScenarioBadRequestsForCoordinationChangeNothing(t *testing.T) {
 	})
 }
 
-func TestScenarioCoordinationWaitsForAnOldNode(t *testing.T) {
-	playCoordinated(t, testkit.Scenario{}, func(s coordinated) {
-		s.propose(consensus.NewPropose(&metadata.RegisterNode{Node: &metadata.Node{
-			NodeId: 9, Replica: 9, Generation: 1, Address: "n9:9093", FeatureLevel: metadata.LevelKinds,
-		}}))
-		c := coordinationOf(s.followers[0])
-		_, err := c.Put(s.ctx, "a", nil)
-		s.fails(err, coord.ErrUnsupported)
-		_, err = c.Lease(s.ctx, time.Second, "")
-		s.fails(err, coord.ErrUnsupported)
-		s.Require("no epoch has begun", s.View().Table().Coordination() == nil, "")
-		s.propose(consensus.NewPropose(&metadata.DeregisterNode{NodeId: 9, Generation: 1}))
-		s.lease(s.followers[0], time.Second)
-	})
-}
-
 func TestScenarioPunctualKeepAlivesAreNotLogged(t *testing.T) {
 	playCoordinated(t, testkit.Scenario{}, func(s coordinated) {
 		var leases []*coord.Lease

@@ -2,6 +2,7 @@ package manager
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -18,7 +20,7 @@ import (
 func TestClientsOfTopics(t *testing.T) {
 	w := newWorld(t, 3, Config{})
 	first, old := w.node(1), w.node(3)
-	old.tags[TagFeatureLevel] = "5"
+	old.tags[TagFeatureLevel] = fmt.Sprint(featurelevel.Floor)
 	for _, n := range w.nodes {
 		n.start()
 	}
@@ -33,20 +35,25 @@ func TestClientsOfTopics(t *testing.T) {
 			last, answers = a, answers+1
 		}
 	}))
-	elect := func(node uint64) error {
-		first.system.Root.RequestWithCustomSender(first.ring, &nodeview.WriteTopics{Command: &metadata.ElectLeader{Topic: "t", NodeId: node}, Timeout: time.Second}, client)
+	write := func(command proto.Message) error {
+		first.system.Root.RequestWithCustomSender(first.ring, &nodeview.WriteTopics{Command: command, Timeout: time.Second}, client)
 		w.run(5 * time.Second)
 		return last.Err
 	}
+	elect := func(node uint64) error { return write(&metadata.ElectLeader{Topic: "t", NodeId: node}) }
+	newer := &metadata.UpdateTopicConfig{Name: "t", MinIsr: new(uint32(2)), SetsMinimumRule: true}
 
 	entries := len(w.log)
-	if err := elect(2); !errors.Is(err, partition.ErrInvalid) || !strings.Contains(err.Error(), "node 3 has level 5") || len(w.log) != entries {
+	if err := write(newer); !errors.Is(err, partition.ErrInvalid) || !strings.Contains(err.Error(), "node 3 has level 12") || len(w.log) != entries {
 		t.Errorf("with an older node: %d new entries, error %v", len(w.log)-entries, err)
+	}
+	if err := elect(2); err != nil || first.machine.State().Partition("t", 0).GetPreferredLeader() != 2 {
+		t.Errorf("a command that the older node knows: %v", err)
 	}
 	old.tags = first.tags
 	w.announce(&membership.Updated{Member: old.directory(membership.StateAlive)})
 	w.run(2 * time.Second)
-	if err := elect(2); err != nil || first.machine.State().Partition("t", 0).GetPreferredLeader() != 2 {
+	if err := write(newer); err != nil {
 		t.Errorf("after the upgrade: %v", err)
 	}
 

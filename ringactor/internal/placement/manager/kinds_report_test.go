@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -68,30 +67,4 @@ func TestKindsThatTagsHaveNoRoomFor(t *testing.T) {
 	w.leader.ring = w.leader.spawn(w.leader.props)
 	w.run(5 * time.Second)
 	w.wantKinds(100)
-}
-
-// An older controller reads only tags, so they must have the kinds that are in use.
-func TestNewKindsWaitForTheUpgrade(t *testing.T) {
-	w := newWorld(t, 3, Config{Kinds: []Kind{durableKind("y", 1), durableKind("z", 1)}})
-	for _, n := range w.nodes {
-		n.tags[TagFeatureLevel] = "3"
-		n.start()
-	}
-	w.elect(w.node(3))
-	w.run(2 * time.Second)
-	for _, n := range w.nodes {
-		w.wantKinds(2)
-		n.crash()
-		n.runsMany(100)
-		n.start()
-		w.elect(w.node(3))
-		w.run(10 * time.Second)
-		if n.id < 3 && (len(announcedKinds(n.member(membership.StateAlive))) != 2 || !n.routes.(tableWithOwnKinds).Expects("a099")) {
-			t.Errorf("node %d has the tags %v, want the two kinds that exist, and requests to wait for the others", n.id, n.tags)
-		}
-	}
-	w.wantKinds(100)
-	if tags := w.node(1).tags; len(tags) != 2 {
-		t.Errorf("after the upgrade a node has the tags %v, want no kinds among them", tags)
-	}
 }

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/leaderrank"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -14,8 +13,7 @@ import (
 
 func TestPreferredZones(t *testing.T) {
 	w := newWorld(t, 6, Config{Kinds: []Kind{durableKind("cart", 24)}})
-	first, old := w.node(1), w.node(4) // both are in z0
-	old.tags[TagFeatureLevel] = "5"
+	first := w.node(1)
 	for _, n := range w.nodes {
 		n.start()
 	}
@@ -41,10 +39,7 @@ func TestPreferredZones(t *testing.T) {
 	all, z0, z1, z2 := []uint64{1, 2, 3, 4, 5, 6}, []uint64{1, 4}, []uint64{2, 5}, []uint64{3, 6}
 
 	prefer(leaderrank.Cluster(), "z0")
-	expect("beside an older node", all, all)
-	old.tags = first.tags
-	w.announce(&membership.Updated{Member: old.directory(membership.StateAlive)})
-	expect("after the upgrade", z0, z0)
+	expect("with a preference for the cluster", z0, z0)
 	prefer(leaderrank.Kind("cart"), "z1")
 	prefer(leaderrank.Topic("t"), "z2")
 	expect("with preferences of their own", z1, z2)

@@ -1,14 +1,12 @@
 package manager
 
 import (
-	"fmt"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/leaderrank"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -64,13 +62,6 @@ func TestPauseHoldsBalanceButNoDrain(t *testing.T) {
 	w.expectReplicas("after another join", 5, 0)
 	w.pauseBalance(false)
 	w.expectReplicas("after the pause", 5, 9)
-}
-
-func TestPauseDoesNotCountBesideAnOlderNode(t *testing.T) {
-	w := pausedWorld(t, 4, 3)
-	w.node(4).tags[TagFeatureLevel] = fmt.Sprint(featurelevel.BalancePauses - 1)
-	w.node(4).start()
-	w.expectReplicas("after the join", 4, 9)
 }
 
 func TestPauseHoldsTradesForSize(t *testing.T) {

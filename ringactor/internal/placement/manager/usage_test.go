@@ -1,13 +1,11 @@
 package manager
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
 func TestReportsDecideWhetherAPartitionSplits(t *testing.T) {
@@ -16,20 +14,18 @@ func TestReportsDecideWhetherAPartitionSplits(t *testing.T) {
 		load   *partition.GroupLoad
 		use    uint32
 		free   uint64 // of a node that leads nothing
-		level  uint32 // of that node
 		splits bool
 	}{
-		"large with room":           {large, 0, 5 << 30, metadata.LevelUsage, false},
-		"large without room":        {large, 0, 3 << 30, metadata.LevelUsage, true},
-		"large beside an old node":  {large, 0, 1 << 40, metadata.LevelSplits, true},
-		"busy":                      {busy, 900, 1 << 40, metadata.LevelUsage, true},
-		"busy on a starved process": {busy, 100, 1 << 40, metadata.LevelUsage, false},
+		"large with room":           {large, 0, 5 << 30, false},
+		"large without room":        {large, 0, 3 << 30, true},
+		"busy":                      {busy, 900, 1 << 40, true},
+		"busy on a starved process": {busy, 100, 1 << 40, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			kind := durableKind("cart", 1)
 			kind.AutoSplit = true
 			w := newWorld(t, 3, Config{Kinds: []Kind{kind}})
-			w.node(3).diskFree, w.node(3).tags[TagFeatureLevel] = &c.free, fmt.Sprint(c.level)
+			w.node(3).diskFree = &c.free
 			for _, n := range w.nodes {
 				n.start()
 			}
@@ -76,24 +72,21 @@ func TestProcessorUseIsThatSinceTheLastReport(t *testing.T) {
 	}
 }
 
-func TestAKindGetsAHomeOnlyIfAllNodesKnowHomes(t *testing.T) {
-	for _, level := range []uint32{metadata.LevelHomes - 1, metadata.LevelHomes} {
-		w := newWorld(t, 3, Config{Kinds: []Kind{durableKind("cart", 2)}})
-		w.node(3).tags[TagFeatureLevel] = fmt.Sprint(level)
-		for _, n := range w.nodes {
-			n.start()
-		}
-		w.run(10 * time.Millisecond)
-		w.elect(w.node(1))
-		w.run(5 * time.Second)
-		state := w.node(1).machine.State()
-		load := &partition.GroupLoad{Group: state.Kind("cart").Group(state.KindPartition("cart", 0)).Name(), Hops: 100}
-		w.node(1).Deliver(w.node(1).ring, &actors.Inbound{
-			Peer: &actors.PeerInfo{NodeID: 2, ClusterID: "c"}, Message: &partition.ReportLoad{Processors: 1, Groups: []*partition.GroupLoad{load}},
-		})
-		w.run(30 * time.Second)
-		if got := hasHomes(w.node(1).machine.State()); got != (level == metadata.LevelHomes) {
-			t.Errorf("at level %d, it has a home: %t", level, got)
-		}
+func TestAKindWithManyHopsGetsAHome(t *testing.T) {
+	w := newWorld(t, 3, Config{Kinds: []Kind{durableKind("cart", 2)}})
+	for _, n := range w.nodes {
+		n.start()
+	}
+	w.run(10 * time.Millisecond)
+	w.elect(w.node(1))
+	w.run(5 * time.Second)
+	state := w.node(1).machine.State()
+	load := &partition.GroupLoad{Group: state.Kind("cart").Group(state.KindPartition("cart", 0)).Name(), Hops: 100}
+	w.node(1).Deliver(w.node(1).ring, &actors.Inbound{
+		Peer: &actors.PeerInfo{NodeID: 2, ClusterID: "c"}, Message: &partition.ReportLoad{Processors: 1, Groups: []*partition.GroupLoad{load}},
+	})
+	w.run(30 * time.Second)
+	if !hasHomes(w.node(1).machine.State()) {
+		t.Error("it has no home")
 	}
 }

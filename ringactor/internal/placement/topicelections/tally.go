@@ -16,10 +16,10 @@ type tally struct {
 	// These are only about tracked topics. moving has the partitions whose new replicas have been added.
 	handovers int
 	moving    map[partitionKey]*metadata.Partition
-	// clusters counts the tracked topics by their cluster, and unranked has those for which RankCopies is missing.
-	// unconfirming has those for which it is missing with ConfirmDrops.
-	clusters               map[string]int
-	unranked, unconfirming map[string]bool
+	// clusters counts the tracked topics by their cluster. unconfirming has those that still need RankCopies with
+	// ConfirmDrops.
+	clusters     map[string]int
+	unconfirming map[string]bool
 }
 
 // Update moves on to another state. The first call leaves the partitions to include and finish.
@@ -27,7 +27,7 @@ func (t *tally) Update(s metadata.State) {
 	first := t.tracked == nil
 	if first {
 		t.tracked, t.untracked = map[uint64]placement.Load{}, map[uint64]placement.Load{}
-		t.moving, t.clusters, t.unranked = map[partitionKey]*metadata.Partition{}, map[string]int{}, map[string]bool{}
+		t.moving, t.clusters = map[partitionKey]*metadata.Partition{}, map[string]int{}
 		t.unconfirming = map[string]bool{}
 	}
 	for old, now := range s.ChangedTopics(t.seen) {
@@ -84,9 +84,6 @@ func (t *tally) countTopic(topic *metadata.Topic, by int) {
 	}
 	if t.clusters[topic.Cluster] += by; t.clusters[topic.Cluster] == 0 {
 		delete(t.clusters, topic.Cluster)
-	}
-	if delete(t.unranked, topic.Name); by > 0 && !topic.RanksCopies {
-		t.unranked[topic.Name] = true
 	}
 	if delete(t.unconfirming, topic.Name); by > 0 && !topic.ConfirmsDrops {
 		t.unconfirming[topic.Name] = true
@@ -145,10 +142,9 @@ func (pl *Planner) Loads(s metadata.State, tracked bool) map[uint64]placement.Lo
 	return pl.tally.loads(tracked)
 }
 
-// Pending reports whether any tracked topic belongs to another cluster, and which don't rank their copies or
-// confirm their drops yet.
-func (pl *Planner) Pending(s metadata.State, cluster string) (foreign bool, unranked, unconfirming map[string]bool) {
+// Pending reports whether any tracked topic belongs to another cluster, and which don't confirm their drops yet.
+func (pl *Planner) Pending(s metadata.State, cluster string) (foreign bool, unconfirming map[string]bool) {
 	pl.tally.Update(s)
 	_, hasOwn := pl.tally.clusters[cluster]
-	return len(pl.tally.clusters) > 1 || len(pl.tally.clusters) == 1 && !hasOwn, pl.tally.unranked, pl.tally.unconfirming
+	return len(pl.tally.clusters) > 1 || len(pl.tally.clusters) == 1 && !hasOwn, pl.tally.unconfirming
 }

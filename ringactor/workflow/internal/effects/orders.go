@@ -23,8 +23,7 @@ type Work struct {
 	Target int // the step that a cancellation is for, or the arrival of an update
 	Result *UpdateResult
 
-	StartOptions        // of a child
-	Feature      string // names what the step needs feature level 5 for, if it does
+	StartOptions // of a child
 }
 
 // IsTimed reports whether a call has a timeout, which is the only option that calls take.

@@ -43,7 +43,7 @@ func (c *Code) Rehearse(lines *json.Decoder, report func(schema.Replayed)) error
 			}
 			c.rehearse(h, report)
 			run := &line.State.Value
-			h = &journal.History{Workflow: c.Name, IsUpgraded: true, ID: line.Key, State: run, AllSteps: run.FirstSteps, AllArrivals: run.FirstArrivals}
+			h = &journal.History{Workflow: c.Name, ID: line.Key, State: run, AllSteps: run.FirstSteps, AllArrivals: run.FirstArrivals}
 		}
 		if err == nil {
 			err = line.addTo(h)

@@ -20,9 +20,6 @@ type mailbox struct {
 	collected []*Future
 	// readers lists all futures that have taken a signal.
 	readers []*Future
-	// rivals lists the futures of Next that the eager rule could still give a signal.
-	rivals           []*Future
-	differsFromEager bool
 }
 
 type unreadSignal struct {
@@ -42,10 +39,6 @@ func (w *Run) addReceiver(f *Future) {
 	defer w.taking.Unlock()
 	w.act()
 	w.receivers = append(w.receivers, f)
-	if f.signal != "" {
-		w.resolved++
-		f.askedAt, w.rivals = w.resolved, append(w.rivals, f)
-	}
 	w.own(f)
 	w.matchEagerly()
 }
@@ -79,7 +72,6 @@ func (f *Future) takeSignal() {
 		f.done, f.order, f.err = true, f.cancelledAt, ErrCancelled
 		return
 	}
-	w.compareTake(f)
 	s := w.unread[i]
 	f.done, f.order, f.value = true, s.order, s.Value
 	f.arrival, w.readers = s.number, append(w.readers, f)

@@ -19,33 +19,3 @@ func (w *Run) matchEagerly() {
 		return f.done || f.cancelledAt != 0
 	})
 }
-
-// Both rules have been the default, so a replay watches for the first wait at which they differ.
-
-func (w *Run) comparesRules() bool { return !w.differsFromEager && !w.history.IsEager() }
-
-// compareTake is called before a future takes a signal. Under the eager rule, an older future may have had it.
-func (w *Run) compareTake(f *Future) {
-	if !w.comparesRules() {
-		return
-	}
-	w.rivals = slices.DeleteFunc(w.rivals, func(r *Future) bool { return r.done || r.cancelledAt != 0 && r.oldest() < 0 })
-	w.differsFromEager = slices.ContainsFunc(w.rivals, func(r *Future) bool { return r.askedAt < f.askedAt && r.signal == f.signal && r.oldest() >= 0 })
-}
-
-// compareFirst is called with the winner of First. Under the eager rule, no future is done before it exists.
-func (w *Run) compareFirst(winner *Future, all []*Future) {
-	if winner.signal == "" || !w.comparesRules() {
-		return
-	}
-	w.differsFromEager = slices.ContainsFunc(all, func(f *Future) bool {
-		return f.condition == nil && f.readyAt() != 0 && max(f.readyAt(), f.askedAt) < winner.askedAt
-	})
-}
-
-func (p Replayer) noteEagerDifference() {
-	const text = "a wait for a signal would have ended differently in version 0.4: if the function relies on that, give the workflow EagerSignals"
-	if p.run.Note(text) {
-		p.run.Warn(text)
-	}
-}

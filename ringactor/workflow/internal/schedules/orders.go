@@ -4,8 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/runs/schedulepolicy"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/values/plain"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
@@ -52,11 +50,6 @@ const (
 type Receipt struct {
 	ID    string // of a triggered run
 	Count int    // of backfilled times
-}
-
-// ErrNeedsUpgrade refuses an order below feature level 5.
-var ErrNeedsUpgrade = &ringactor.Error{
-	Code: partition.CodeUnavailable, Message: "the policies, intervals and commands of schedules need feature level 5: upgrade or remove all older nodes",
 }
 
 // The stored values of workflow.Overlap and workflow.Missed.

@@ -75,7 +75,6 @@ type share struct {
 	failure *partition.Error // why records[done] has failed
 
 	unknownFields []UnknownField
-	uncompared    bool
 }
 
 // Import stores keys from JSON Lines. first is the line number at which text begins, and existing says what to do with

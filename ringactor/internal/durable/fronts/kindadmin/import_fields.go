@@ -16,8 +16,6 @@ func (k Kind) ImportKnown(ctx context.Context, text []byte, first int, existing 
 	case len(checked.UnknownFields) > 0:
 		f := checked.UnknownFields[0]
 		return nil, withProgress(errorOf(invalid("line %d: the kind doesn't know the field %s", f.Line, f.Field)), 0, first)
-	case checked.Uncompared:
-		return nil, withProgress(errorOf(invalid("the leader of a partition is too old to look for unknown fields: upgrade all nodes")), 0, first)
 	case check:
 		return checked, nil
 	}
@@ -27,7 +25,6 @@ func (k Kind) ImportKnown(ctx context.Context, text []byte, first int, existing 
 // noteUnknownFields records the unknown fields that a leader has found in the next count records, with
 // their line numbers.
 func (s *share) noteUnknownFields(answer *protocol.ImportedKeys, count int) {
-	s.uncompared = s.uncompared || !answer.GetFieldsCompared()
 	for _, f := range answer.GetUnknownFields() {
 		s.unknownFields = append(s.unknownFields, UnknownField{Field: f.GetField(), Line: s.lines[s.done+min(int(f.GetRecord()), count-1)]})
 	}
@@ -37,7 +34,7 @@ func (s *share) noteUnknownFields(answer *protocol.ImportedKeys, count int) {
 func addUnknownFields(out *Imported, shares []share) {
 	var all []UnknownField
 	for _, s := range shares {
-		all, out.Uncompared = append(all, s.unknownFields...), out.Uncompared || s.uncompared
+		all = append(all, s.unknownFields...)
 	}
 	slices.SortStableFunc(all, func(a, b UnknownField) int { return a.Line - b.Line })
 	seen := map[string]bool{}

@@ -204,7 +204,7 @@ func (k Kind) VerifyIndex(ctx context.Context, name, cursor string) (*inspection
 			return kindclient.Read[*protocol.IndexVerified](ctx, k.reach, from.GetPartition(), &protocol.VerifyIndex{Name: name, After: from.GetKey()})
 		})
 		if err != nil {
-			return nil, kindclient.WithoutIndexes(err)
+			return nil, err
 		}
 		out.Keys += step.GetKeys()
 		for _, fault := range step.GetFaults() {

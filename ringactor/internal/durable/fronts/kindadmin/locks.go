@@ -34,9 +34,7 @@ func (k Kind) Locks(ctx context.Context, inDoubt bool, after string, limit uint3
 	}
 	limit = pageLimit(limit)
 	lists, unanswered, err := gather[*protocol.LockList](ctx, &k, &protocol.ListLocks{After: after, Limit: limit, InDoubt: inDoubt})
-	if kindclient.IsUnknownRequest(err) { // no transaction begins while a leader is too old to know locks
-		return &inspection.KeyLocks{Locks: []inspection.KeyLock{}, Unanswered: []uint32{}}, nil
-	} else if err != nil {
+	if err != nil {
 		return nil, err
 	}
 	views, more := merge(lists, (*protocol.LockList).GetLocks, limit)

@@ -48,7 +48,7 @@ func (k Kind) Uniques(ctx context.Context) ([]inspection.UniqueIndex, error) {
 		}
 		all = append(all, u)
 	}
-	return all, kindclient.WithoutIndexes(err)
+	return all, err
 }
 
 // checkUnique fails with partition.ErrNotFound unless the kind has a unique index of that name.

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"iter"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -120,7 +119,7 @@ func (k Kind) readPage(ctx context.Context, index uint32, m *protocol.QueryIndex
 	for waited := time.Duration(0); ; waited += splitPause {
 		page, err := Read[*protocol.IndexPage](ctx, k, index, m)
 		if ReasonOf(err) != protocol.ReasonIndexBehind || waited >= timeout || live.Remaining(ctx, timeout) < 5*splitPause || k.Sleep(ctx, splitPause) != nil {
-			return page, WithoutIndexes(err)
+			return page, err
 		}
 	}
 }
@@ -131,24 +130,6 @@ func ReasonOf(err error) string {
 		return failed.Reason
 	}
 	return ""
-}
-
-// IsUnknownRequest reports whether a leader has refused a request because its version doesn't have it.
-func IsUnknownRequest(err error) bool {
-	if reason := ReasonOf(err); reason != "" {
-		return reason == protocol.ReasonUnknownRequest && errors.Is(err, partition.ErrInvalid)
-	}
-	// Released versions give no reason, and have this text.
-	return errors.Is(err, partition.ErrInvalid) && strings.Contains(err.Error(), "the leader runs an older version")
-}
-
-// WithoutIndexes replaces the error of a leader that is too old for indexes with advice to upgrade. It returns other
-// errors unchanged.
-func WithoutIndexes(err error) error {
-	if IsUnknownRequest(err) {
-		return &partition.Error{Code: partition.CodeUnavailable, Reason: protocol.ReasonIndexUnknown, Message: "indexes need feature level 4: upgrade or remove all older nodes"}
-	}
-	return err
 }
 
 // Indexes asks all partitions for their indexes.
@@ -168,7 +149,7 @@ func askAll[T any](ctx context.Context, k Kind, request proto.Message, ask func(
 		all := k.All()
 		return gather(k, len(all), func(i int) (T, error) { return ask(ctx, k, all[i], request) })
 	})
-	return answers, WithoutIndexes(err)
+	return answers, err
 }
 
 // Progress estimates the percentage of the kind's keys that the fill or rebuild of an index has processed. It is 100

@@ -153,12 +153,12 @@ func openGoldenStates(t *testing.T, format string) {
 		fixture.Must(t, os.CopyFS(dir, os.DirFS(golden)))
 		d := fixture.OnDisk(t, dir)
 		want, err := replica.ReadState(bytes.NewReader(snapshot))
-		if fixture.Must(t, err); !bytes.Equal(d.Exported(), snapshot) || derivedFrom(*d.State()) != derivedFrom(want) {
+		if fixture.Must(t, err); !bytes.Equal(d.Exported(), inNewestFormat(t, snapshot)) || derivedFrom(*d.State()) != derivedFrom(want) {
 			t.Errorf("%s has another state than %s", golden, path)
 		}
 		last, err := d.Handle.Last()
 		head := "RVDH\x01"
-		if snapshot[4] >= replica.SnapshotPlain {
+		if snapshot[4] >= 7 {
 			head = "RVDH\x02"
 		}
 		if fixture.Must(t, err); !strings.HasPrefix(string(last.Head), head) || !strings.HasPrefix(string(d.State().Head()), head) {
@@ -166,7 +166,7 @@ func openGoldenStates(t *testing.T, format string) {
 		}
 		fixture.Must(t, d.Store.Close())
 		d.Start()
-		if paged, _ := filepath.Glob(filepath.Join(dir, "*.db")); len(paged) > 0 || !bytes.Equal(d.Exported(), snapshot) || derivedFrom(*d.State()) != derivedFrom(want) {
+		if paged, _ := filepath.Glob(filepath.Join(dir, "*.db")); len(paged) > 0 || !bytes.Equal(d.Exported(), inNewestFormat(t, snapshot)) || derivedFrom(*d.State()) != derivedFrom(want) {
 			t.Errorf("%s has another state after its conversion, or still has %q", golden, paged)
 		}
 		fixture.Must(t, d.Store.Close())

@@ -4,13 +4,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 )
 
-const (
-	SnapshotItems  = snapshotItems
-	SnapshotShare  = snapshotShare
-	SnapshotModuli = snapshotModuli
-	SnapshotPlain  = snapshotPlain
-	SnapshotNewest = snapshotNewest
-)
+const SnapshotNewest = snapshotNewest
 
 func (s *State) Head() []byte { return s.head() }
 

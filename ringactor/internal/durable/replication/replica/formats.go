@@ -2,7 +2,6 @@ package replica
 
 import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/events"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/reminders"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/storage/store"
@@ -17,45 +16,23 @@ const (
 	headMagic = "RVDH"
 )
 
-// The formats of snapshots. A state is written in the oldest format that can hold it, so nodes of an older version read
-// it for as long as the cluster's feature level keeps newer records out.
-const (
-	snapshotFirst   = 1
-	snapshotClock   = 2 // has a Clock
-	snapshotEffects = 3 // has messages, activities, events, holds, or reminders with names
-	snapshotItems   = 4 // has items
-	snapshotShare   = 5 // has a keymap.Share, because of a split
-	snapshotModuli  = 6 // has message streams that name a partition's modulus
-	// snapshotPlain is the format for states with records of plain tables. Such records are tagged with the id of their
-	// table, so a further table needs no further format.
-	snapshotPlain  = 7
-	snapshotNewest = snapshotPlain
-)
+// The formats of snapshots. Each only adds records to the one before, so all are read alike, and the newest is written:
+//
+//  1. states, reminders, request ids and client sessions
+//  2. a Clock
+//  3. messages, activities, events, holds, and reminders with names
+//  4. items
+//  5. a keymap.Share, because of a split
+//  6. message streams that name a partition's modulus
+//  7. records of plain tables, which are tagged with the id of their table, so a further table needs no further format
+const snapshotNewest = 7
 
-// The formats of checkpoints' heads. As with snapshots, the oldest format that can hold the state is used.
+// The formats of checkpoints' heads. The oldest format that can hold the state is used.
 const (
 	headFirst  = 1
 	headPlain  = 2 // has the sums of plain tables
 	headNewest = headPlain
 )
-
-func (s *State) snapshotFormat() uint32 {
-	switch tx := &s.tables; {
-	case tx.Totals() != nil:
-		return snapshotPlain
-	case messages.HasModuli(tx):
-		return snapshotModuli
-	case s.Share != nil:
-		return snapshotShare
-	case items.TotalsOf(tx) != nil:
-		return snapshotItems
-	case s.HasEffects() || reminders.ByName.Rows(tx).Len() > 0:
-		return snapshotEffects
-	case s.Clock != nil:
-		return snapshotClock
-	}
-	return snapshotFirst
-}
 
 // These tags mark values that are hashed into the digest although they aren't records. Further tags are taken by the
 // declarations of tables, and by kindOfSums.

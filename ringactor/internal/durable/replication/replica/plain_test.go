@@ -43,13 +43,13 @@ func TestAnUnknownTableHaltsLikeAnUnknownField(t *testing.T) {
 	}
 }
 
-// withKind returns a snapshot whose records of one kind have another.
+// withKind returns a snapshot in the newest format, in which the records of one kind have another.
 func withKind(t *testing.T, snapshot []byte, from, to byte) []byte {
 	t.Helper()
 	in, err := records.NewReader(bytes.NewReader(snapshot), "RVDU", replica.SnapshotNewest, store.MaxRecord)
 	fixture.Must(t, err)
 	var changed bytes.Buffer
-	for out := records.NewWriter(&changed, "RVDU", uint32(snapshot[4])); ; {
+	for out := records.NewWriter(&changed, "RVDU", replica.SnapshotNewest); ; {
 		kind, payload, err := in.Next()
 		fixture.Must(t, err)
 		switch kind {
@@ -80,8 +80,7 @@ func TestASnapshotWithAnUnknownTableIsRefused(t *testing.T) {
 	}
 }
 
-// So a partition whose plain records are gone can be opened by an earlier release.
-func TestAStateWithoutPlainRecordsHasItsEarlierFormat(t *testing.T) {
+func TestDeletedPlainRecordsLeaveNoTrace(t *testing.T) {
 	d, never := fixture.OnDisk(t, fixture.MemoryDir(t)), fixture.InMemory(t)
 	defer d.Store.Close()
 	d.SetKeys(0, 2, 1)
@@ -90,8 +89,8 @@ func TestAStateWithoutPlainRecordsHasItsEarlierFormat(t *testing.T) {
 	d.Commit(next(d, fixture.Put(fixture.Notes, "a", "x"), fixture.Put(fixture.Copied, "b", "")))
 	never.Commit(next(never))
 	d.Write(d.Prepare())
-	if snapshot, head := d.Exported()[4], d.State().Head()[4]; snapshot != replica.SnapshotPlain || head != 2 || d.Digest() == never.Digest() || d.StateBytes() <= never.StateBytes() {
-		t.Errorf("with plain records the formats are %d and %d, or the digest or the size omit them", snapshot, head)
+	if head := d.State().Head()[4]; head != 2 || d.Digest() == never.Digest() || d.StateBytes() <= never.StateBytes() {
+		t.Errorf("with plain records the head has format %d, or the digest or the size omit them", head)
 	}
 
 	d.Commit(next(d, fixture.Notes.DeleteOf("a"), fixture.Copied.DeleteOf("b")))
@@ -100,7 +99,7 @@ func TestAStateWithoutPlainRecordsHasItsEarlierFormat(t *testing.T) {
 	if !bytes.Equal(d.Exported(), fixture.SnapshotBytes(t, *never.State())) || !bytes.Equal(d.State().Head(), never.State().Head()) {
 		t.Errorf("the snapshot is %q and the head %q", d.Exported(), d.State().Head())
 	}
-	if d.Exported()[4] != 1 || d.State().Head()[4] != 1 || d.Digest() != never.Digest() || d.StateBytes() != never.StateBytes() {
+	if d.State().Head()[4] != 1 || d.Digest() != never.Digest() || d.StateBytes() != never.StateBytes() {
 		t.Error("the formats, the digest or the size tell of the deleted records")
 	}
 }

@@ -19,7 +19,7 @@ import (
 
 // WriteTo writes the state as a snapshot. Equal states have equal snapshots.
 func (s State) WriteTo(w io.Writer) (int64, error) {
-	out := records.NewWriter(w, snapshotMagic, s.snapshotFormat())
+	out := records.NewWriter(w, snapshotMagic, snapshotNewest)
 	sound := s.tables.Write(out)
 	if base := s.tables.Base(); !sound && out.Err() == nil && base != nil {
 		base.Fail(errors.New("its records don't have the digest of the state"))

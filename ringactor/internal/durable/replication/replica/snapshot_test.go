@@ -24,9 +24,16 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/storage/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/records"
 )
 
 var one = wrapperspb.Int64(1)
+
+// inNewestFormat returns a snapshot with the same records, byte for byte, under the number of the newest format.
+func inNewestFormat(t *testing.T, snapshot []byte) []byte {
+	t.Helper()
+	return withKind(t, snapshot, records.KindEnd, records.KindEnd)
+}
 
 // The files are stored data: they are never written again.
 func TestGoldenSnapshots(t *testing.T) {
@@ -55,7 +62,7 @@ func TestGoldenSnapshots(t *testing.T) {
 			t.Fatal(err)
 		}
 		file := fmt.Sprintf("testdata/snapshot-v%d.bin", i+1)
-		if want, err := os.ReadFile(file); err != nil || !bytes.Equal(got.Bytes(), want) {
+		if want, err := os.ReadFile(file); err != nil || !bytes.Equal(got.Bytes(), inNewestFormat(t, want)) {
 			t.Errorf("the snapshot differs from %s: %v", file, err)
 		}
 		if fixture.Reread(t, state).Digest() != state.Digest() {
@@ -95,7 +102,7 @@ func TestGoldenSnapshotWithEffects(t *testing.T) {
 		t.Fatal(err)
 	}
 	const file = "testdata/snapshot-v3.bin"
-	if want, err := os.ReadFile(file); err != nil || !bytes.Equal(got.Bytes(), want) {
+	if want, err := os.ReadFile(file); err != nil || !bytes.Equal(got.Bytes(), inNewestFormat(t, want)) {
 		t.Errorf("the snapshot differs from %s: %v", file, err)
 	}
 	if fixture.Reread(t, state).Digest() != state.Digest() {
@@ -112,10 +119,7 @@ func TestGoldenSnapshotWithItems(t *testing.T) {
 	d.WriteItems("gone", func(draft *items.Draft) { draft.Clear(fixture.Lines.Name) })
 	const file = "testdata/snapshot-v4.bin"
 	got := fixture.SnapshotBytes(t, *d.State())
-	if _, err := os.Stat(file); err != nil && *addGolden {
-		fixture.Must(t, os.WriteFile(file, got, 0o600))
-	}
-	if want, err := os.ReadFile(file); err != nil || !bytes.Equal(got, want) || got[4] != replica.SnapshotItems {
+	if want, err := os.ReadFile(file); err != nil || !bytes.Equal(got, inNewestFormat(t, want)) {
 		t.Errorf("the snapshot differs from %s: %v", file, err)
 	}
 	if s := fixture.Reread(t, *d.State()); s.Digest() != d.Digest() || !items.Clearing(s.Tx()) {
@@ -132,10 +136,7 @@ func TestGoldenSnapshotWithAShare(t *testing.T) {
 	fixture.Must(t, err)
 	const file = "testdata/snapshot-v5.bin"
 	got := fixture.SnapshotBytes(t, s)
-	if _, err := os.Stat(file); err != nil && *addGolden {
-		fixture.Must(t, os.WriteFile(file, got, 0o600))
-	}
-	if want, err := os.ReadFile(file); err != nil || !bytes.Equal(got, want) || got[4] != replica.SnapshotShare {
+	if want, err := os.ReadFile(file); err != nil || !bytes.Equal(got, inNewestFormat(t, want)) {
 		t.Errorf("the snapshot differs from %s: %v", file, err)
 	}
 	if again := fixture.Reread(t, s); again.Digest() != s.Digest() || !proto.Equal(again.Share, share) {
@@ -156,10 +157,7 @@ func TestGoldenSnapshotWithModuli(t *testing.T) {
 	fixture.Must(t, err)
 	const file = "testdata/snapshot-v6.bin"
 	got := fixture.SnapshotBytes(t, s)
-	if _, err := os.Stat(file); err != nil && *addGolden {
-		fixture.Must(t, os.WriteFile(file, got, 0o600))
-	}
-	if want, err := os.ReadFile(file); err != nil || !bytes.Equal(got, want) || got[4] != replica.SnapshotModuli {
+	if want, err := os.ReadFile(file); err != nil || !bytes.Equal(got, inNewestFormat(t, want)) {
 		t.Errorf("the snapshot differs from %s: %v", file, err)
 	}
 	if again := fixture.Reread(t, s); again.Digest() != s.Digest() || !proto.Equal(messages.Received(again.Tx(), 3), received) {
@@ -179,7 +177,7 @@ func TestGoldenSnapshotWithPlainRecords(t *testing.T) {
 	if _, err := os.Stat(file); err != nil && *addGolden {
 		fixture.Must(t, os.WriteFile(file, got, 0o600))
 	}
-	if want, err := os.ReadFile(file); err != nil || !bytes.Equal(got, want) || got[4] != replica.SnapshotPlain {
+	if want, err := os.ReadFile(file); err != nil || !bytes.Equal(got, want) {
 		t.Errorf("the snapshot differs from %s: %v", file, err)
 	}
 	if s := fixture.Reread(t, *d.State()); s.Digest() != d.Digest() || fixture.Indexed(s.Tx()) != "first:b second:a" {

@@ -16,7 +16,7 @@ import (
 type State struct {
 	Last   uint64        // id of the last entry
 	TimeMs int64         // Unix time of the last entry
-	Clock  *entry.Clock  // the partition's clock at the last entry; nil below featurelevel.Clock
+	Clock  *entry.Clock  // the partition's clock at the last entry; nil until an entry has one
 	Share  *keymap.Share // the keys that the partition owns; nil until it takes part in a split
 
 	tables store.Tx

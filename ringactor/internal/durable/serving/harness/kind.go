@@ -49,7 +49,7 @@ func (k *Kind) beginTerm() {
 
 // Planned iterates over the jobs that have a next step, with the time until that may begin.
 func (k *Kind) Planned() iter.Seq2[*turn.Task, time.Duration] {
-	return k.Jobs.Planned(&turn.Survey{Partition: &k.Partition, Tx: k.State.Tx(), Share: k.State.Share, Last: k.State.Last, Level: k.local.level, ElapsedMs: k.local.nowMs}, k.local.uptime())
+	return k.Jobs.Planned(&turn.Survey{Partition: &k.Partition, Tx: k.State.Tx(), Share: k.State.Share, Last: k.State.Last, ElapsedMs: k.local.nowMs}, k.local.uptime())
 }
 
 // Step takes the next step of a background job. As on a leader, a step that changes nothing writes no entry.

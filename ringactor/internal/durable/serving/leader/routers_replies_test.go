@@ -7,20 +7,17 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 )
 
 func TestANoticeBringsSmallAnswersOnceTheyAreCommitted(t *testing.T) {
 	for name, c := range map[string]struct {
-		level  uint32
 		bytes  int
 		brings bool
 	}{
-		"small":              {featurelevel.LateReplies, 10, true},
-		"large":              {featurelevel.LateReplies, lateReplyBytes, false},
-		"beside an old node": {featurelevel.Work, 10, false},
+		"small": {10, true},
+		"large": {lateReplyBytes, false},
 	} {
 		token, answer := "", wrapperspb.Bytes(make([]byte, c.bytes))
 		s := newSolo(t, with(func(t *turn.Turn) (proto.Message, error) {
@@ -31,7 +28,6 @@ func TestANoticeBringsSmallAnswersOnceTheyAreCommitted(t *testing.T) {
 			}
 			return one, nil
 		}))
-		s.replica.Level.Store(c.level)
 		s.run(s.request("a", "", special))
 		s.stalled = true
 		s.send(s.request("a", "", special))

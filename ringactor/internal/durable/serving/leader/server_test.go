@@ -42,14 +42,10 @@ var special = wrapperspb.Bool(true)
 func TestIDOutlastsManyOthers(t *testing.T) {
 	await.Medium(t)
 	s := newSolo(t, options{Handler: add})
-	s.replica.Level.Store(2)
 	s.expect("a", "payment-1", 1, 1)
 	for range 100 {
 		s.addWithIDs(1000)
 	}
-	fixture.WantCode(t, s.addWithIDs(1000), partition.CodeBusy)
-	s.expect("a", "payment-1", 1, 1)
-	s.replica.Level.Store(3)
 	fixture.AnswerOf(t, s.addWithIDs(2000))
 	s.expect("a", "payment-1", 1, 1)
 }

@@ -89,7 +89,7 @@ func newSolo(t testing.TB, cfg options) *solo {
 	s.host, s.logs = s.NewHost(), logs
 	s.system = s.host.Boot(actors.WithLogger(zap.New(core)))
 	s.machine = s.replica.NewMachine(nil)
-	s.replica.Level.Store(featurelevel.Clock)
+	s.replica.Level.Store(featurelevel.Latest)
 	s.system.Root.Spawn(actor.PropsFromFunc(s.serveGroup, actors.Named(actors.RaftName(testGroup.Name()))))
 	s.server = s.system.Root.Spawn(cfg.props(s.replica).Configure(actor.WithReceiverMiddleware(func(next actor.ReceiverFunc) actor.ReceiverFunc {
 		return func(ctx actor.ReceiverContext, m *actor.MessageEnvelope) {

@@ -185,18 +185,15 @@ func (ow *openWork) takeReport(r *Request) *partition.Failed {
 // addOutput publishes the event, or saves the progress, that an attempt has sent in a report.
 func (ow *openWork) addOutput(it *messages.Pending, m *protocol.Report) *partition.Failed {
 	a := messages.AwaitedFor(ow.tx, it)
-	switch {
-	case !ow.hasWork():
-		return needsLevelWork("the events and the progress of activities")
-	case a.IsOverdue(ow.nowMs()): // an activity that is cancelled or has timed out may report nothing more
+	if a.IsOverdue(ow.nowMs()) { // an activity that is cancelled or has timed out may report nothing more
 		return protocol.Superseded
 	}
 	e := changes{byRuntime: true}
 	if m.GetEvent() != nil {
-		e.events = []*events.Event{{Key: it.GetKey(), Message: ow.storable(m.GetEvent()), TimeMs: ow.Entry.TimeMs, ElapsedMs: ow.nowMs()}}
+		e.events = []*events.Event{{Key: it.GetKey(), Message: m.GetEvent(), TimeMs: ow.Entry.TimeMs, ElapsedMs: ow.nowMs()}}
 	} else {
 		a = cmp.Or(a, &messages.Awaited{Key: it.GetKey(), Name: it.GetName(), Id: it.GetNumber(), SinceMs: it.GetSinceMs()})
-		a.Progress = ow.storable(m.GetProgress())
+		a.Progress = m.GetProgress()
 		messages.AwaitedTable.Put(ow.fork(&e), a)
 	}
 	return ow.writer.write(&Request{Key: it.GetKey()}, &e).failed

@@ -87,7 +87,7 @@ type Start struct {
 	State replica.State
 	// TimeMs is the Unix time that the turns see. If State has a later time, they see that instead.
 	TimeMs int64
-	// Clock is the reading of the partition's clock for the entry. It is nil below featurelevel.Clock.
+	// Clock is the reading of the partition's clock for the entry.
 	Clock *entry.Clock
 	// Level is the feature level that all nodes have.
 	Level uint32

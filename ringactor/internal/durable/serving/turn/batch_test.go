@@ -146,16 +146,6 @@ func TestSnapshotHasTheWholeState(t *testing.T) {
 	})
 }
 
-func TestEffectsNeedTheirFeatureLevel(t *testing.T) {
-	b := newBatch(replica.State{}, func(tn *turn.Turn, _ []byte, m proto.Message) ([]byte, proto.Message, error) {
-		tn.Publish(m)
-		return []byte{1}, nil, nil
-	}, time.UnixMilli(1))
-	if failed := b.Call(&turn.Request{Key: "k", Message: consensus.Pack(one)}); failed.GetCode() != partition.CodeUnavailable || b.Changes() {
-		t.Errorf("got %v and the entry %v", failed, b.Entry)
-	}
-}
-
 // The package google.protobuf stands for one that had the name "google" before.
 func TestRenamedPackageKeepsWhatIsStored(t *testing.T) {
 	renames := settings.Renames{{Old: "google", New: "google.protobuf"}}

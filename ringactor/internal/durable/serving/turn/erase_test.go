@@ -17,7 +17,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/fixture"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/replica"
@@ -97,7 +96,6 @@ func newCustomers(t *testing.T) *customers {
 	c := &customers{shelf: newUniqueShelf(t)}
 	c.offer("a", "")
 	c.deploy(24*time.Hour, 1)
-	harness.SetLevel(c.Local, featurelevel.Erasure)
 	c.Settings.History, c.Handler = settings.History{Turns: 5, Time: time.Hour}, c.handle
 	c.advance(time.Second)
 	return c
@@ -267,11 +265,8 @@ func TestAnErasureBlanksOnlyTheAnswersThatMayBeOfItsKey(t *testing.T) {
 		for node := range uint64(3) {
 			c.fromRouter(b, 3+node, 1, "k", secret)
 		}
-		b.SetLevel(featurelevel.Runs)
 		c.fromRouter(b, 6, 1, "k", secret)
-		if hashes := b.Entry.Answered[4].GetKeyHashes(); hashes != nil {
-			t.Errorf("older nodes get %v", hashes)
-		}
+		b.Entry.Answered[4].KeyHashes = nil // as in the entries below feature level 6
 	})
 	c.erase(protocol.Erase_ACTION_BEGIN, "k")
 	c.step()
@@ -320,16 +315,14 @@ func TestAnErasureWaitsForTheCopiesOfASplitAndHoldsUpNoOther(t *testing.T) {
 	})
 }
 
-func TestErasuresAreLimitedAndNeedTheirLevel(t *testing.T) {
+func TestErasuresAreLimited(t *testing.T) {
 	c := newCustomers(t)
 	for i := range erasures.Max {
 		c.erase(protocol.Erase_ACTION_BEGIN, fmt.Sprint(i))
 	}
-	for level, want := range map[uint32]error{featurelevel.Erasure: partition.ErrBusy, featurelevel.Runs: partition.ErrUnavailable} {
-		harness.SetLevel(c.Local, level)
-		if _, err := c.Serve(testGroup.Kind, &protocol.Erase{Action: protocol.Erase_ACTION_BEGIN, Key: "k"}); !errors.Is(err, want) {
-			t.Errorf("at level %d: %v", level, err)
-		}
+	_, err := c.Serve(testGroup.Kind, &protocol.Erase{Action: protocol.Erase_ACTION_BEGIN, Key: "k"})
+	if !errors.Is(err, partition.ErrBusy) {
+		t.Errorf("one erasure too many gets %v", err)
 	}
 }
 
@@ -346,10 +339,14 @@ func TestTheCachedAnswerOfAReadIsErased(t *testing.T) {
 // The partition has many request ids, and is led by a stand-in.
 func TestAnotherKindIsSearchedForTheAnswersOfTransactionsInSteps(t *testing.T) {
 	c := newCustomers(t)
-	harness.SetLevel(c.Local, featurelevel.SharedAnswers)
 	answerOf := func(key string, withKeys bool) *protocol.Reply {
 		hop := &transactions.Hop{Steps: []*transactions.Step{{Kind: testGroup.Kind, Key: "a"}, {Kind: "user", Key: key, Place: 1, Answer: consensus.Pack(wrapperspb.String(key + secret))}}}
-		return &protocol.Reply{Message: hop.Answer(transactions.Origin_ANSWER_RESULTS, withKeys)}
+		results := &transactions.Results{}
+		fixture.Must(t, results.UnmarshalVT(hop.Answer(transactions.Origin_ANSWER_RESULTS).GetValue()))
+		if !withKeys { // as below feature level 7
+			results.Keys = nil
+		}
+		return &protocol.Reply{Message: consensus.Pack(results)}
 	}
 	aborted := consensus.Pack(&protocol.Aborted{Failed: protocol.Failedf(partition.CodeRefused, "user/k: k%s", secret)})
 	answers := map[string]*protocol.Reply{"z-new": answerOf("k", true), "z-old": answerOf("old", false), "z-aborted": {Message: aborted}, "z-other": answerOf("other", true)}

@@ -53,7 +53,7 @@ func (ex *expirer) expireBefore(r *Request) Verdict {
 
 // overdueMs returns for how long a key's time has been up. It is negative unless the key may expire now.
 func (ex *expirer) overdueMs(key string) int64 {
-	if ex.p.Settings.ExpireAfter == 0 || ex.Entry.Clock == nil || !ex.Gate().Admits(key, gate.Expiry) {
+	if ex.p.Settings.ExpireAfter == 0 || !ex.Gate().Admits(key, gate.Expiry) {
 		return -1
 	}
 	return ex.deadlines.OverdueMs(key)

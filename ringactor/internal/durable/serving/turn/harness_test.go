@@ -31,13 +31,13 @@ var (
 	testGroup              = partition.Group{Kind: "sum", KindID: 1}
 )
 
-// newBatch returns a batch without a clock and a budget.
+// newBatch returns a batch without a budget.
 func newBatch(s replica.State, handler turn.Handler, now time.Time) *turn.Batch {
 	p := &turn.Partition{
 		Group: testGroup, Handler: handler, Settings: settings.Settings{}.WithDefaults(), IDRetention: replies.IDRetention,
 		Directory: func() keymap.Directory { return keymap.NoDirectory }, Decoding: &atomic.Int64{}, Runner: harness.KindOf(harness.NewLocal(now, []turn.Partition{{}}), "").Runner,
 	}
-	return turn.NewBatch(p, turn.Start{State: s, TimeMs: now.UnixMilli()})
+	return turn.NewBatch(p, turn.Start{State: s, TimeMs: now.UnixMilli(), Clock: &entry.Clock{ElapsedMs: now.UnixMilli()}})
 }
 
 // partitionState applies batches one after the other, as a group does.

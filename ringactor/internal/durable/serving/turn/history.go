@@ -20,7 +20,7 @@ func (hs *historian) noteTurn(key string, deleted, wrote bool, describe func() *
 		hs.clearHistory(key)
 		return
 	}
-	if keep == 0 || !wrote || !hs.hasWork() {
+	if keep == 0 || !wrote {
 		return
 	}
 	// A history never keeps a turn from taking effect. If the node's budget is used up, the turn just isn't recorded.

@@ -21,7 +21,7 @@ func (b *Batch) Derived() Derived {
 func (s *Survey) indexes() indexes.Keeper {
 	p := s.Partition
 	return indexes.Keeper{
-		Kind: p.Group.Kind, Declared: p.Settings.Indexes, ExpireAfter: p.Settings.ExpireAfter, Tx: s.Tx, Share: s.Share, Level: s.Level, ClockMs: s.clockMs(),
+		Kind: p.Group.Kind, Declared: p.Settings.Indexes, ExpireAfter: p.Settings.ExpireAfter, Tx: s.Tx, Share: s.Share, ClockMs: s.clockMs(),
 	}
 }
 

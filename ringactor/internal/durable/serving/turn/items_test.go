@@ -96,17 +96,6 @@ func TestTurnsThatChangeNoItemAreReads(t *testing.T) {
 	}
 }
 
-func TestItemsNeedTheFeatureLevel(t *testing.T) {
-	b := newItemBatch(replica.State{})
-	b.Entry.Clock = nil
-	if failed := b.turn("a", appending(1, 1)); failed.GetCode() != partition.CodeUnavailable || b.Changes() {
-		t.Errorf("got %v and the entry %v", failed, b.Entry)
-	}
-	if failed := b.turn("a", clearing); failed != nil {
-		t.Errorf("a turn without a change fails: %v", failed)
-	}
-}
-
 func TestOnlyMoreItemsAreRefusedAtTheBudget(t *testing.T) {
 	d := fixture.InMemory(t)
 	d.SetKeys(0, 1, 10)

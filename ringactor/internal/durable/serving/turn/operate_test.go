@@ -12,8 +12,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/fixture"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
@@ -43,17 +41,6 @@ func TestPausedKeysAreLimitedAndListed(t *testing.T) {
 		if list := serve[*protocol.PauseList](s, &protocol.ListPauses{After: after, Limit: 1}); len(list.Pauses) != 1 || list.Pauses[0].Key != want || !list.More {
 			t.Errorf("after %q: %v", after, list)
 		}
-	}
-}
-
-func TestOlderNodesGetNoPauseAndNoHistory(t *testing.T) {
-	s := newSums(t, turn.Partition{Settings: settings.Settings{History: settings.History{Turns: 3, Time: time.Hour}}})
-	b := turn.NewBatch(&s.Partition, turn.Start{Clock: &entry.Clock{}, Level: featurelevel.Clock})
-	if _, err := b.SetPause(&protocol.SetPause{Paused: true}); !errors.Is(err, partition.ErrUnavailable) {
-		t.Errorf("a pause: %v", err)
-	}
-	if failed := b.Call(&turn.Request{Key: "k", Message: consensus.Pack(one)}); failed != nil || len(b.Entry.Keys) != 1 || len(b.Entry.Records) > 0 {
-		t.Errorf("%v with the entry %v", failed, b.Entry)
 	}
 }
 

@@ -131,8 +131,6 @@ func (op *operator) setPause(m *protocol.SetPause) (*protocol.PauseSet, error) {
 	switch {
 	case len(key) > protocol.MaxKey || !op.base.Share.Owns(key):
 		return nil, protocol.Invalid("key %.100q is not of this partition", key)
-	case !op.hasWork():
-		return nil, needsLevelWork("pausing and purging").AsError()
 	case m.GetForPurge() && old != nil && !old.GetForPurge():
 	case !m.GetPaused():
 		_, out.Changed = pauses.Table.Delete(op.tx, pauses.PositionOf(key))

@@ -62,7 +62,7 @@ func (ts *timers) remindAgain(failed *reminders.Reminder, why *partition.Failed)
 // newReminder returns a reminder without a number. atMs is on the clock of Turn.Time.
 func (ts *timers) newReminder(key string, message *anypb.Any, atMs int64, relative bool) *reminders.Reminder {
 	r := &reminders.Reminder{Id: &reminders.ReminderID{DueMs: atMs}, Key: key, Message: message}
-	if clock := ts.Entry.Clock; relative && clock != nil {
+	if clock := ts.Entry.Clock; relative {
 		r.Id.DueMs = clock.ElapsedMs + clock.MissedMs + atMs - ts.Entry.TimeMs
 		r.Id.Relative, r.ExpectedMs = true, atMs
 	}
@@ -159,9 +159,7 @@ func (ts *timers) repetition(delivered *reminders.Reminder) (*reminders.Reminder
 // go on knowing the reminder under the same id.
 func (ts *timers) inherit(r, from *reminders.Reminder) {
 	r.Name, r.EveryMs, r.Cron = from.GetName(), from.GetEveryMs(), from.GetCron()
-	if ts.hasWork() {
-		r.FirstNumber = from.Origin()
-	}
+	r.FirstNumber = from.Origin()
 }
 
 // isNew reports whether the reminder with this id was added by this batch.
@@ -229,7 +227,7 @@ func (ts *timers) replacedBy(key string, e changes) (ids []*reminders.ReminderID
 func (ts *timers) removeReplaced(key string, e changes) {
 	listed := len(ts.Entry.Removed)
 	ts.removeReminders(ts.replacedBy(key, e)...)
-	if e.cancelled && ts.Entry.Clock != nil && len(ts.Entry.Removed)-listed > ts.p.Low.Int(lowered.ListedCancels, maxListedCancels) {
+	if e.cancelled && len(ts.Entry.Removed)-listed > ts.p.Low.Int(lowered.ListedCancels, maxListedCancels) {
 		ts.Entry.Removed = ts.Entry.Removed[:listed]
 		ts.Entry.Cancelled = append(ts.Entry.Cancelled, key)
 	}

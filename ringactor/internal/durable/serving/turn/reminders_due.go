@@ -60,7 +60,7 @@ func (dr *dueReminders) deliverReminder(r *Request, v Verdict) {
 	}
 	res := dr.path.call(r, v)
 	// A reminder that keeps crashing or blocking the process becomes a dead letter, and then no longer repeats.
-	isSetAside := res.final && res.failed.GetCode() == partition.CodePanicked && dr.Entry.Clock != nil
+	isSetAside := res.final && res.failed.GetCode() == partition.CodePanicked
 	res.final = isSetAside && dr.inbox.refuse(&messages.Pending{Key: r.Key, Message: r.Message, SinceMs: dr.Entry.TimeMs}, res.failed)
 	if res.failed != nil && !res.final {
 		dr.timers.remindAgain(r.Delivered, res.failed)

@@ -86,7 +86,7 @@ func (b *Batch) Run(r *Request) *protocol.Reply {
 // stores its answer, and a request that comes again gets that answer.
 func (b *Batch) evaluate(r *Request) *protocol.Reply {
 	b.Trace = cmp.Or(b.Trace, r.Trace.Span())
-	if b.requests == 0 && !b.filling && b.hasWork() && b.p.hasUniques(b.tx) {
+	if b.requests == 0 && !b.filling && b.p.hasUniques(b.tx) {
 		b.uniques.keeper().Declare()
 	}
 	if r.Reminder != nil {

@@ -113,7 +113,7 @@ func (w *writer) checkRoom(r *Request, e changes) error {
 		return w.checkRequest(r.Key, e, sent, started)
 	case r.Pending != nil && len(e.pending) == 1 && bytes <= r.Pending.SizeVT()+sizeSlack:
 		return nil
-	case room.IsFull() || r.Pending != nil && sent > fanOut && w.hasWork() && room.isDraining():
+	case room.IsFull() || r.Pending != nil && sent > fanOut && room.isDraining():
 		return queuesFullError{noRoom("the queues of the partition's node are full")}
 	}
 	return nil

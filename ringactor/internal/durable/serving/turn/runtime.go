@@ -75,6 +75,6 @@ func (b *Batch) serve(r *Request) (*protocol.Reply, proto.Message) {
 func (b *builder) view() *views.Partition {
 	return &views.Partition{
 		State: &b.base, Settings: &b.p.Settings, Directory: b.p.Directory(), Low: b.p.Low,
-		TimeMs: b.Entry.TimeMs, ElapsedMs: b.nowMs(), ClockMs: b.clockMs(), Level: b.level, Leader: b.p.Runner,
+		TimeMs: b.Entry.TimeMs, ElapsedMs: b.nowMs(), ClockMs: b.clockMs(), Leader: b.p.Runner,
 	}
 }

@@ -71,10 +71,7 @@ func (t *Turn) end() error {
 
 // checkWrites refuses a turn's writes to items and tables if they are too large, or if older nodes can't apply them.
 // Otherwise the Raft group would refuse the whole entry, with the turns of other callers.
-func (b *builder) checkWrites(fork *store.Tx, draft *items.Draft) error {
-	if b.Entry.Clock == nil && len(draft.Changes()) > 0 {
-		return &partition.Error{Code: partition.CodeUnavailable, Message: "items need feature level 3: upgrade or remove all older nodes"}
-	}
+func (b *builder) checkWrites(fork *store.Tx) error {
 	for _, c := range fork.Changes() {
 		if err := c.Check(); err != nil {
 			return protocol.TooLarge("%v", err)

@@ -41,7 +41,7 @@ func (b *itemBatch) applied(t *testing.T) *replica.State {
 }
 
 func TestTurnsOfABatchSeeThePlainRecordsOfEachOther(t *testing.T) {
-	b, seen := newPlainBatch(replica.State{}, featurelevel.PlainTables), ""
+	b, seen := newPlainBatch(replica.State{}, featurelevel.Floor), ""
 	b.turn("a", noting(fixture.Notes, "x"))
 	b.turn("b", noting(fixture.Notes, "y"))
 	b.turn("a", func(t *turn.Turn) {
@@ -66,7 +66,7 @@ func TestAFailedTurnLeavesNoPlainRecord(t *testing.T) {
 		"a large state":      {then: func(*turn.Turn) {}, state: make([]byte, protocol.MaxState+1), want: partition.CodeTooLarge},
 		"an invalid message": {then: func(t *turn.Turn) { t.Send("", "", one) }, want: partition.CodeInvalid},
 	} {
-		b := newPlainBatch(replica.State{}, featurelevel.PlainTables)
+		b := newPlainBatch(replica.State{}, featurelevel.Floor)
 		b.turn("a", noting(fixture.Notes, "x"))
 		b.Partition().Handler = func(t *turn.Turn, _ []byte, _ proto.Message) ([]byte, proto.Message, error) {
 			fixture.Notes.Delete(turn.TxOf(t), "a")
@@ -85,9 +85,8 @@ func TestAFailedTurnLeavesNoPlainRecord(t *testing.T) {
 
 func TestAPlainTableNeedsItsFeatureLevel(t *testing.T) {
 	for level, want := range map[uint32][2]partition.Code{
-		featurelevel.PlainTables - 1: {partition.CodeUnavailable, partition.CodeUnavailable},
-		featurelevel.PlainTables:     {0, partition.CodeUnavailable},
-		featurelevel.PlainTables + 1: {0, 0},
+		featurelevel.Floor:  {0, partition.CodeUnavailable},
+		featurelevel.Latest: {0, 0},
 	} {
 		b := newPlainBatch(replica.State{}, level)
 		for i, in := range []*store.Table[*fixture.Note]{fixture.Notes, fixture.Staying} {
@@ -119,7 +118,7 @@ func TestAPlainRecordThatIsTooLargeRefusesOnlyItsTurn(t *testing.T) {
 			}
 		},
 	} {
-		b := newPlainBatch(replica.State{}, featurelevel.PlainTables)
+		b := newPlainBatch(replica.State{}, featurelevel.Floor)
 		before, failed, after := b.turn("a", noting(fixture.Notes, "x")), b.turn("b", do), b.turn("c", noting(fixture.Notes, "z"))
 		if tx := b.applied(t).Tx(); before != nil || failed.GetCode() != partition.CodeTooLarge || after != nil || fixture.Indexed(tx) != "x:a z:c" || fixture.Copied.Len(tx) > 0 {
 			t.Errorf("%s: the turns get %v, %v and %v, and leave %.100q", name, before, failed, after, fixture.Indexed(tx))
@@ -143,7 +142,7 @@ func TestOnlyMorePlainRecordsAreRefusedAtTheBudget(t *testing.T) {
 		"the same size, and no room": {fullDisk{}, noting(fixture.Notes, "y"), true},
 		"a deletion, and no room":    {fullDisk{}, deleting, false},
 	} {
-		b := newPlainBatch(s, featurelevel.PlainTables)
+		b := newPlainBatch(s, featurelevel.Floor)
 		b.SetBudget(c.budget)
 		b.do = c.do
 		failed := b.Call(&turn.Request{Key: "a", Message: consensus.Pack(one)})
@@ -155,13 +154,13 @@ func TestOnlyMorePlainRecordsAreRefusedAtTheBudget(t *testing.T) {
 
 // A turn that changes only plain records has an effect, so its session has to keep the answer.
 func TestRepeatedRequestChangesPlainRecordsOnce(t *testing.T) {
-	b := newPlainBatch(replica.State{}, featurelevel.PlainTables)
+	b := newPlainBatch(replica.State{}, featurelevel.Floor)
 	b.do = noting(fixture.Notes, "first")
 	request := func() *turn.Request {
 		return &turn.Request{Caller: &turn.Caller{Node: 1, Incarnation: 1}, Number: 1, Key: "a", Message: consensus.Pack(one)}
 	}
 	fixture.WantCode(t, b.Run(request()), 0)
-	b = newPlainBatch(*b.applied(t), featurelevel.PlainTables) // of another leader
+	b = newPlainBatch(*b.applied(t), featurelevel.Floor) // of another leader
 	b.do = noting(fixture.Notes, "again")
 	if fixture.WantCode(t, b.Run(request()), 0); b.Changes() {
 		t.Errorf("the request runs again: %v", b.Entry)

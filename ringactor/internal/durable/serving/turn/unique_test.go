@@ -11,8 +11,8 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness/oldstates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/indexes"
@@ -20,7 +20,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/unique"
 )
 
-// newUniqueShelf returns a shelf at featurelevel.Work whose texts are unique. Key a has "Ann".
+// newUniqueShelf returns a shelf whose texts are unique. Key a has "Ann".
 func newUniqueShelf(t *testing.T) shelf {
 	values := turn.Partition{Group: partition.Group{Kind: unique.Kind}, Settings: settings.Settings{}.WithDefaults()}
 	values.Handler = func(_ *turn.Turn, state []byte, m proto.Message) ([]byte, proto.Message, error) {
@@ -28,15 +28,14 @@ func newUniqueShelf(t *testing.T) shelf {
 	}
 	l := harness.NewLocal(time.UnixMilli(1000), []turn.Partition{newShelf(t).Partition, values})
 	s := shelf{l, harness.KindOf(l, testGroup.Kind), t}
-	s.deployUnique(featurelevel.Work, 1, 1, strings.Clone)
+	s.deployUnique(1, 1, strings.Clone)
 	s.advance(0)
 	s.offer("a", "Ann")
 	return s
 }
 
-func (s shelf) deployUnique(level, version, stateVersion uint32, value func(string) string) {
+func (s shelf) deployUnique(version, stateVersion uint32, value func(string) string) {
 	u := &unique.Unique{Name: "text", Version: version, Value: func(state []byte) (string, error) { return value(textOf(state)), nil }}
-	harness.SetLevel(s.Local, level)
 	s.Settings.Indexes, s.Settings.Uniques = &indexes.Declared{Migrated: stateVersion - 1}, &unique.Uniques{All: []*unique.Unique{u}}
 }
 
@@ -59,35 +58,22 @@ func (s shelf) refill(want ...string) {
 	}
 }
 
-func TestAnotherVersionOfAUniqueIndexWaitsForTheUpgrade(t *testing.T) {
-	s := newUniqueShelf(t)
-	before := unique.Declarations.Get(s.State.Tx(), "text")
-	s.deployUnique(featurelevel.Work, 2, 1, strings.ToLower)
-	if got := s.offer("b", "Ann"); !strings.Contains(got, "needs feature level 5") {
-		t.Errorf("a duplicate gets %q", got)
-	}
-	s.refill("Ann")
-	if d := unique.Declarations.Get(s.State.Tx(), "text"); !proto.Equal(d, before) || d.GetStateVersion() != 0 || d.GetValuesId() != 0 {
-		t.Errorf("older nodes get the declaration %v", d)
-	}
-	harness.SetLevel(s.Local, featurelevel.UniqueEditions)
-	s.refill("ann")
-}
-
 func TestAnOlderUniqueIndexIsCheckedWhileItIsEnforced(t *testing.T) {
 	s := newUniqueShelf(t)
-	s.deployUnique(featurelevel.UniqueEditions, 1, 2, strings.Clone)
+	oldstates.Load(t, s.Local, "unique-index-level-4") // the same shelf, but its index has no edition
+	s.deployUnique(1, 2, strings.Clone)
 	s.offer("b", "Bob")
 	s.refill("Ann", "Bob")
 
 	s = newUniqueShelf(t)
-	s.deployUnique(featurelevel.UniqueEditions, 1, 2, strings.ToLower)
+	oldstates.Load(t, s.Local, "unique-index-level-4")
+	s.deployUnique(1, 2, strings.ToLower)
 	s.refill("ann")
 }
 
 func TestAKeyExpiresWhileItsUniqueIndexIsClosed(t *testing.T) {
 	s := newUniqueShelf(t)
-	s.deployUnique(featurelevel.UniqueEditions, 2, 1, strings.ToLower)
+	s.deployUnique(2, 1, strings.ToLower)
 	s.deploy(time.Minute)
 	alone := s.Runner
 	s.Runner = waitsForOthers{alone}

@@ -7,7 +7,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/transactions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/values/plain"
@@ -20,7 +19,7 @@ func TestWritersInputsAndPrincipalsKeepTheirFormats(t *testing.T) {
 	if _, err := consensus.Unpack(pay); err != nil || pay.GetTypeUrl() != "~1F6HjoG6/go.till.Pay" {
 		t.Errorf("a program that knows no writers gets %s: %v", pay.GetTypeUrl(), err)
 	}
-	b := NewBatch(&Partition{}, Start{Level: featurelevel.Senders})
+	b := NewBatch(&Partition{}, Start{})
 	both := consensus.Pack(&transactions.Transaction{Steps: []*transactions.Step{{Kind: "till", Key: "a", Message: pay}}})
 	for golden, record := range map[string]proto.Message{
 		"39e47a0fffff6f7005": &replies.RequestID{Input: b.ids.inputHash(&Request{ID: []byte("1"), Message: pay})},

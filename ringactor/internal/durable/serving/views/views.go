@@ -39,9 +39,7 @@ type Partition struct {
 	TimeMs, ElapsedMs int64
 	// ClockMs is the present time on the clock by which relative reminders fire and keys expire.
 	ClockMs int64
-	// Level is the feature level that all nodes have, 0 if that is unknown.
-	Level  uint32
-	Leader Leader
+	Leader  Leader
 }
 
 // Leader provides what only the partition's leader knows, because it isn't in the replicated state.

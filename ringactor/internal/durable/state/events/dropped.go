@@ -44,7 +44,7 @@ func marksOf(tx *store.Tx) (floor uint64, marks []mark) {
 	return x.GetFloor(), marks
 }
 
-// NoteDrop records whose events [Drop] is about to remove. It needs feature level 4.
+// NoteDrop records whose events [Drop] is about to remove.
 func NoteDrop(tx *store.Tx, upTo uint64) {
 	floor, marks := marksOf(tx)
 	index := make(map[uint32]int, len(marks))

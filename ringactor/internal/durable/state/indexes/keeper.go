@@ -45,7 +45,6 @@ type Keeper struct {
 
 	Tx    *store.Tx
 	Share *keymap.Share
-	Level uint32
 	// ClockMs is the time on the clock of relative reminders, which goes on while the cluster is down.
 	ClockMs int64
 

@@ -119,17 +119,6 @@ func Taken(tx *store.Tx, m *Deliver, epoch, number uint64) *Stream {
 	return x
 }
 
-// HasModuli reports whether any record in [Streams] has Stream.Modulus set, which tells a partition before a split from
-// the same partition after it. That field needs feature level 4.
-func HasModuli(tx *store.Tx) bool {
-	for x := range Streams.From(tx, "") {
-		if x.GetModulus() != 0 {
-			return true
-		}
-	}
-	return false
-}
-
 // IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
 func (*Deliver) IgnoreDeadLetterLogging() {}
 

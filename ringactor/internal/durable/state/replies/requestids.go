@@ -19,8 +19,8 @@ import (
 const (
 	// IDRetention is for how long after RequestID.TimeMs an id is remembered.
 	IDRetention = 10 * time.Minute
-	// MaxIDsWithoutClock is the maximum number of request ids of a partition below feature level 3. Applying a log entry
-	// would delete the oldest ids above this limit, so a leader refuses further ids.
+	// MaxIDsWithoutClock is the maximum number of request ids of a partition that has no clock yet. Applying
+	// an entry of the first releases deletes the oldest ids above this limit.
 	MaxIDsWithoutClock = 100_000
 	// IDsForgottenPerEntry limits how many expired request ids one log entry removes. It is more than an entry adds on
 	// average, so expired ids don't pile up.

@@ -180,8 +180,8 @@ func (x *Hop) ForLock(at int32) *Hop {
 }
 
 // Answer returns the reply to the caller of a committed transaction. sort selects the first step's answer, the last
-// step's, or the [Results] of all steps that the caller has named. withKeys needs featurelevel.SharedAnswers.
-func (x *Hop) Answer(sort Origin_Answer, withKeys bool) *anypb.Any {
+// step's, or the [Results] of all steps that the caller has named.
+func (x *Hop) Answer(sort Origin_Answer) *anypb.Any {
 	switch sort {
 	case Origin_ANSWER_FIRST, Origin_ANSWER_NONE:
 		return x.Steps[0].GetAnswer()
@@ -193,9 +193,7 @@ func (x *Hop) Answer(sort Origin_Answer, withKeys bool) *anypb.Any {
 	results := &Results{Shape: shapeOf(steps), Answers: make([]*anypb.Any, len(steps))}
 	for _, s := range steps {
 		results.Answers[s.GetPlace()] = s.GetAnswer()
-		if withKeys {
-			results.Keys = append(results.Keys, hashOfKey(s.GetKind(), s.GetKey()))
-		}
+		results.Keys = append(results.Keys, hashOfKey(s.GetKind(), s.GetKey()))
 	}
 	for i, answer := range results.Answers {
 		results.Answers[i] = cmp.Or(answer, &anypb.Any{})

@@ -51,7 +51,7 @@ func TestAnswersThatARepairHasLostAreReported(t *testing.T) {
 	parts := partsOf("a", 2)
 	x, _ := Build(parts)
 	var results Results
-	if err := results.UnmarshalVT((&Hop{Steps: x.GetSteps()}).Answer(Origin_ANSWER_RESULTS, true).GetValue()); err != nil {
+	if err := results.UnmarshalVT((&Hop{Steps: x.GetSteps()}).Answer(Origin_ANSWER_RESULTS).GetValue()); err != nil {
 		t.Fatal(err)
 	}
 	if err := x.Distribute(&results, parts); !errors.Is(err, partition.ErrRejected) || protocol.RefusalReason(err) != ReasonResultsLost {

@@ -40,8 +40,8 @@ type Spec[R Record] struct {
 	// record. The position from Reads is then a prefix. It may be nil.
 	Fetch func(tx *Tx, rows *table.Table, position string)
 
-	// Level is the feature level that all nodes need before a plain table may change. It is at least
-	// featurelevel.PlainTables.
+	// Level is the feature level that all nodes need before a plain table may change. It is 0 if the previous
+	// release knows the table.
 	Level uint32
 	// Format is set only for the tables of the first releases. Tables without it are called plain.
 	Format *Format[R]

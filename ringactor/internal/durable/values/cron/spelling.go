@@ -15,12 +15,6 @@ var cronFields = [...]struct {
 
 var weekdays = []string{"sun", "mon", "tue", "wed", "thu", "fri", "sat"}
 
-// HasSundayAsSeven reports whether a cron expression writes Sunday as 7, which nodes below feature level 6 can't read.
-func HasSundayAsSeven(expression string) bool {
-	fields := strings.Fields(expression)
-	return !slices.Equal(fields, withSundayAsZero(fields))
-}
-
 // withSundayAsZero rewrites the weekday 7, and the ranges that end with it, because the library knows only 0 to 6.
 // It leaves invalid parts for the library to refuse.
 func withSundayAsZero(fields []string) []string {
