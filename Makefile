@@ -13,7 +13,7 @@ sim: ; go test -count=1 -v -timeout 60m ./testkit/internal/worlds -run '^Test(Cl
 e2e: ; go test -tags long -count=1 -v ./node/e2e -timeout 60m -e2e.kills=$(KILLS)
 proto: ; bash .ci/proto
 mutants: ; go test -count=1 -v -timeout 0 ./testkit/mutants -run '^TestMutants$$' -mutants.all -mutants.folder='$(FOLDER)'
-upgrades: ; bash .ci/run upgrade_data upgrades
+upgrades: ; bash .ci/run upgrades old_releases
 release:
 	bash .ci/run all
 	go run -C node/deploy/release . -root $(CURDIR) -out $(CURDIR)/dist

@@ -51,7 +51,7 @@ jobs:
           - docs examples networks tcp processes
           - kafka_clients
           - kafka_programs
-          - upgrade_data upgrades
+          - upgrades old_releases
           - drawn
           - deploy install lint_versus versus
           - race_ring race_node replay

@@ -11,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -72,67 +71,6 @@ func (k recordedKafka) offeredVersions() string {
 	answer, err := new(kmsg.ApiVersionsRequest).RequestWith(k.t.Context(), k.client().SeedBrokers()[0])
 	k.must(err)
 	return fmt.Sprint(answer.ApiKeys)
-}
-
-func TestUpgradeKeepsRecordsOfEveryCodec(t *testing.T) {
-	t.Parallel()
-	const round = 5 * recordedBatch // a batch with each codec
-	k := newStockKafka(t, 3)
-	ours, old := k.programs, programs{node: releases[slices.IndexFunc(releases, release.hasKafka)].build(t).node}
-	first, end := k.members[0], int64(0)
-	// produce returns how many codecs the consumer of the new records needs.
-	produce := func() int {
-		for range 5 {
-			k.produce(end)
-			end += recordedBatch
-		}
-		k.hasRecords(0, end)
-		consumer, codecs := k.client(kgo.ConsumeTopics(recordedKafkaTopic), kgo.ConsumeResetOffset(kgo.NewOffset().At(end-round))), map[uint8]bool{0: true}
-		for seen := 0; seen < round; {
-			for _, r := range consumer.PollFetches(t.Context()).Records() {
-				codecs[r.Attrs.CompressionType()] = true
-				seen++
-			}
-		}
-		return len(codecs) - 1
-	}
-	k.programs = old
-	k.startAndWait(k.members...)
-	k.command(first, "topics", "create", recordedKafkaTopic, "--partitions", "1", "--set", "log.compression=s2", "--set", "log.backup=true")
-	produce()
-	released := k.offeredVersions()
-
-	k.programs = ours
-	switchOver := []string{"topics", "update", recordedKafkaTopic, "--set", "log.compression=producer"}
-	for _, m := range k.members {
-		if _, err := k.try(first, switchOver...); err == nil {
-			t.Fatalf("the topic keeps batches before node %d is upgraded", m.id)
-		}
-		if offered := k.offeredVersions(); offered != released {
-			t.Errorf("before node %d is upgraded, clients are offered %s, want %s", m.id, offered, released)
-		}
-		k.stop(m)
-		k.startAndWait(m)
-		if codecs := produce(); codecs > 0 {
-			t.Fatalf("after the upgrade of node %d, consumers need %d codecs", m.id, codecs)
-		}
-	}
-	k.command(first, switchOver...)
-	if codecs := produce(); codecs != 4 {
-		t.Errorf("after the switch, consumers get %d of 4 codecs", codecs)
-	}
-
-	backup := filepath.Join(t.TempDir(), "backup")
-	k.command(first, "backup", "save", backup)
-	k.wipeAll()
-	k.programs = old
-	if out, err := k.try(first, "backup", "restore", backup, "--config", first.config); err == nil || !strings.Contains(string(out), "newer format") {
-		t.Fatalf("the release doesn't refuse the backup: %s", out)
-	}
-	k.programs = ours
-	k.restoreAll(backup)
-	produce()
-	k.noPanics()
 }
 
 func TestSeekReadsLittle(t *testing.T) {

@@ -32,48 +32,15 @@ func shareAGroup(t *testing.T, isBalanced bool) {
 	})
 }
 
-// The nodes are upgraded under a classic group. Then its members change their protocol one by one, and back.
-func TestAllKafkaClientsChangeTheirProtocolAfterAnUpgrade(t *testing.T) {
+// The members of a classic group change their protocol one by one, and back.
+func TestAllKafkaClientsChangeTheirProtocol(t *testing.T) {
 	t.Parallel()
 	g, stock := newSharedGroup(t, classicMember), newStockKafka(t, 3)
-	ours := stock.programs
-	stock.programs = programs{node: releaseWithLevel(11).build(t).node}
 	stock.startAndWait(stock.members...)
-	stock.programs = ours
 	stock.command(stock.members[0], "topics", "create", sharedTopic, "--partitions", fmt.Sprint(kafkaPartitions))
 	k := &kafkaCluster{network: &network{appCluster: stock.appCluster}, brokers: stock.address}
 	k.traffic = append(k.traffic, startKafkaTraffic(t, g.asClient(), defaultProducer, k.brokers, sharedTopic))
 	g.awaitRest(k.appCluster, k.brokers, sharedTopic, "classic")
-
-	countOffers := func(ctx context.Context) (offers int, _ error) {
-		client := stock.client()
-		for _, m := range k.members {
-			versions, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, client.Broker(m.id))
-			if err != nil {
-				return 0, err
-			}
-			if slices.ContainsFunc(versions.ApiKeys, func(v kmsg.ApiVersionsResponseApiKey) bool { return v.ApiKey == kmsg.ConsumerGroupHeartbeat.Int16() }) {
-				offers++
-			}
-		}
-		return offers, nil
-	}
-	awaitOffers := func(want int) {
-		k.until(fmt.Sprint(want, " nodes offer the protocol"), patience, func(ctx context.Context) error {
-			offers, err := countOffers(ctx)
-			if err == nil && offers != want {
-				return fmt.Errorf("%d do", offers)
-			}
-			return err
-		})
-	}
-	for _, m := range k.members {
-		awaitOffers(0)
-		k.stop(m)
-		k.start(m)
-		k.awaitHealth(fmt.Sprint("the upgrade of node ", m.id))
-	}
-	awaitOffers(len(k.members))
 
 	for _, role := range []kafkaRole{consumerMember, classicMember} {
 		for i, c := range g.clients {

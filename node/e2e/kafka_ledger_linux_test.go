@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // A producer of the older protocol ends a transaction while its coordinator is cut off from the other nodes. It tries again
@@ -82,7 +83,7 @@ func (k kafkaNodes) holdUpEnd(commits bool) {
 // also leads some of the partitions.
 func TestUpgradeKeepsTopicsApartFromTheLedger(t *testing.T) {
 	last := releaseWithLevel(12)
-	last.skipUnlessChosen(t)
+	await.Long(t)
 	needKcat(t)
 	k := kafkaHost{recordedKafka: newStockKafka(t, 3)}
 	k.brokers = k.address

@@ -55,11 +55,11 @@ func TestSurvivingMajorityElects(t *testing.T) {
 	})
 }
 
-// Only the node that was away has this version. The candidates need nothing that 0.6 lacks.
+// Only the node that was away has this version.
 func TestUpgradedNodeCompletesAMajority(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 5)
-	old := releases[len(releases)-1].build(t).node
+	old := lastRelease().build(t).node
 	for _, m := range c.members {
 		if m.id != 3 {
 			m.binary = old

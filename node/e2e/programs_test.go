@@ -15,8 +15,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-
-	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
 const (
@@ -108,7 +106,7 @@ func (r release) build(t *testing.T) programs {
 func (r release) buildIn(t *testing.T, bin string, kills ...killPoint) programs {
 	t.Helper()
 	built, packages := programs{node: filepath.Join(bin, "rivven-node")}, []string{"./" + nodeFolder}
-	if r.level >= metadata.LevelKinds {
+	if r.hasKinds() {
 		built.app, packages = filepath.Join(bin, "app"), append(packages, "./"+appFolder)
 	}
 	goIn(t, r.checkOut(t, kills...), "build", append([]string{"-o", bin + "/"}, packages...)...)

@@ -47,6 +47,10 @@ var releases = []release{
 	{commit: "09e5ea3f", level: 12, kills: killPointsOf8e39378},
 }
 
+// lastRelease returns the only release from which a running cluster can be upgraded.
+func lastRelease() release { return releases[len(releases)-1] }
+
+func (r release) hasKinds() bool  { return r.level >= 2 }
 func (r release) hasSagas() bool  { return r.level >= 4 }
 func (r release) hasPoints() bool { return r.level >= 4 }
 func (r release) hasTopic() bool  { return r.level >= 5 && r.level <= 12 }

@@ -23,6 +23,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // TestUpgradeByTheChangelog rolls a cluster of 0.12 that relies on that release's defaults, by the steps in CHANGELOG.md.
@@ -31,7 +32,7 @@ import (
 // restore points must bring back the events that nobody has asked them to contain.
 func TestUpgradeByTheChangelog(t *testing.T) {
 	last := releaseWithLevel(12)
-	last.skipUnlessChosen(t)
+	await.Long(t)
 	u := newOldDefaults(t)
 	first, ours := u.members[0], u.programs
 	u.programs = last.build(t)

@@ -5,13 +5,13 @@ package e2e
 import (
 	"context"
 	"fmt"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // TestUpgradeKeepsLogs upgrades two of three nodes, takes both back, and then upgrades all three, while each partition
@@ -19,34 +19,19 @@ import (
 // so each version follows the other. No event may be lost, doubled or out of order, in any node's copy.
 func TestUpgradeKeepsLogs(t *testing.T) {
 	t.Parallel()
-	for _, r := range releases {
-		if r.hasLogs() {
-			t.Run(r.commit, func(t *testing.T) {
-				r.skipUnlessChosen(t)
-				upgradeLogsFrom(t, r)
-			})
-		}
-	}
-}
-
-func upgradeLogsFrom(t *testing.T, last release) {
+	await.Long(t)
 	c := newAppCluster(t, 3)
-	previous, next := last.build(t), c.programs
+	previous, next := lastRelease().build(t), c.programs
 	c.programs = previous
 	c.enableLogs()
 	c.start(c.members...)
-	settings := logSettings
-	refusal := "ask an upgraded node" // the first release with logs has no route for trims
-	if last.hasLogsVersion2() {
-		settings = compressedLogSettings // the smallest batches stay plain
-		refusal = "nothing was removed"
-	}
+	settings := compressedLogSettings // the smallest batches stay plain
 	c.createLogs(len(c.members), settings)
 	load := c.startLogLoad()
 	load.goesOn()
 	c.programs = next
-	out, err := c.try(c.members[0], "topics", "trim", logTopic, "--all", "--dry-run") // an early release refuses it
-	if err != nil && !strings.Contains(string(out), refusal) {
+	out, err := c.try(c.members[0], "topics", "trim", logTopic, "--all", "--dry-run")
+	if err != nil {
 		t.Errorf("a dry run on the release ends with %v:\n%s", err, out)
 	}
 	for _, log := range load.logs {

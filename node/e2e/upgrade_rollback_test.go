@@ -19,7 +19,7 @@ const upgradesPage = "operate/upgrades/README.md"
 func TestUpgradeKeepsAWayBack(t *testing.T) {
 	t.Parallel()
 	c := newAppCluster(t, 3)
-	previous, next := releases[len(releases)-1].build(t), c.programs
+	previous, next := lastRelease().build(t), c.programs
 	first, log := c.members[0], appLog{c, 0}
 	c.programs = previous
 	c.enableLogs()

@@ -5,28 +5,17 @@ package e2e
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
-	"strings"
 
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
 var diaryNote = ringactor.Declare[string, int](ringactor.Define[[]string]("diary"), "Note")
-
-// refusesServices requires that a cluster without an upgraded node tells a service so.
-func (c *appCluster) refusesServices() {
-	c.t.Helper()
-	_, err := diaryNote.Request(c.t.Context(), ringactor.Via(c.api), "service", "early")
-	if !errors.Is(err, ringactor.ErrUnavailable) || !strings.Contains(err.Error(), "older version") {
-		c.t.Errorf("a service gets %v from nodes that are too old", err)
-	}
-}
 
 // servesOnce lets m lead the diaries. It sends a service's request through every node and loses their answers, before
 // the client gets through.

@@ -11,18 +11,14 @@ import (
 
 const numbersTopic = "tracked.numbers"
 
-// upgradedNumbers is a tracked topic of TestUpgrade, which gets further numbers at each step. It is nil, and does
-// nothing, if the release doesn't track topics.
+// upgradedNumbers is a tracked topic of TestUpgrade, which gets further numbers at each step.
 type upgradedNumbers struct {
 	c       *appCluster
 	offsets []int64 // at which the numbers from 0 were acknowledged
 }
 
-func (c *appCluster) startNumbers(r release) *upgradedNumbers {
+func (c *appCluster) startNumbers() *upgradedNumbers {
 	c.t.Helper()
-	if !r.hasTracking() {
-		return nil
-	}
 	c.must(writeTopic(c.t.Context(), c, item{numbersTopic, 1}))
 	u := &upgradedNumbers{c: c}
 	u.add()
@@ -30,9 +26,6 @@ func (c *appCluster) startNumbers(r release) *upgradedNumbers {
 }
 
 func (u *upgradedNumbers) add() {
-	if u == nil {
-		return
-	}
 	for range 3 {
 		u.c.until("a number is acknowledged", patience, func(ctx context.Context) error {
 			offset, err := u.c.call(ctx, "put-number", numbersTopic, 0, int64(len(u.offsets)))
@@ -46,9 +39,6 @@ func (u *upgradedNumbers) add() {
 
 // goOnAt lets a node lead, so that all numbers are read from its own file. Then it adds further numbers.
 func (u *upgradedNumbers) goOnAt(m *member) {
-	if u == nil {
-		return
-	}
 	u.c.t.Helper()
 	u.c.leadsPartition(m, numbersTopic)
 	for want, offset := range u.offsets {

@@ -90,8 +90,6 @@ type Imported struct {
 	SkippedLines []int `json:"skipped_lines"`
 	// Up to 20 fields that the kind doesn't know, each with the first line that has it.
 	UnknownFields []UnknownField `json:"unknown_fields,omitempty"`
-
-	Uncompared bool `json:"-"` // a leader has not looked for unknown fields
 }
 
 // UnknownField is a field that the kind's types don't have, with the first line of an import that contains it.

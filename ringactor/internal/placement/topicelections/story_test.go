@@ -167,7 +167,8 @@ func (s *story) create(replicas []uint64) {
 		Name: storyTopic, Id: []byte("0123456789abcdef"), ReplicationFactor: uint32(factor), MinIsr: uint32(factor/2 + 1), Cluster: "first",
 		UncleanElection: s.options["unclean"] != "", Assignments: []*metadata.Assignment{{Replicas: replicas, Leader: replicas[0]}},
 	})
-	s.apply(&metadata.RankCopies{Topics: []string{storyTopic}, ConfirmDrops: s.option("level", featurelevel.Latest) >= featurelevel.ConfirmedDrops})
+	const firstWithConfirmedDrops = 8 // a story with a lower level replays the entries of an old release
+	s.apply(&metadata.RankCopies{Topics: []string{storyTopic}, ConfirmDrops: s.option("level", featurelevel.Latest) >= firstWithConfirmedDrops})
 }
 
 func (s *story) must(err error) {

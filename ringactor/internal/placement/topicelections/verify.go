@@ -16,7 +16,7 @@ func (pl *Planner) Verify() error {
 	fresh.Update(pl.tally.seen)
 	fresh.finish()
 	if t := &pl.tally; !maps.Equal(fresh.tracked, t.tracked) || !maps.Equal(fresh.untracked, t.untracked) || !maps.Equal(fresh.moving, t.moving) ||
-		!maps.Equal(fresh.clusters, t.clusters) || fresh.handovers != t.handovers || !maps.Equal(fresh.unranked, t.unranked) ||
+		!maps.Equal(fresh.clusters, t.clusters) || fresh.handovers != t.handovers ||
 		!maps.Equal(fresh.unconfirming, t.unconfirming) {
 		return fmt.Errorf("the loads are counted as %v and %v, want %v and %v, or another count is wrong", t.tracked, t.untracked, fresh.tracked, fresh.untracked)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/fixture"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/replica"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness"
