@@ -288,13 +288,12 @@ type CreateTopic struct {
 	Id []byte `protobuf:"bytes,5,opt,name=id,proto3" json:"id,omitempty"`
 	// Set where the request is sent again: the epoch floor of the metadata before the first attempt. It rises when a topic is deleted.
 	EpochFloor *uint64 `protobuf:"varint,6,opt,name=epoch_floor,json=epochFloor,proto3,oneof" json:"epoch_floor,omitempty"`
-	// The other fields need feature level 6. The smallest in-sync set. 0: a majority of the replicas.
+	// The smallest in-sync set. 0: a majority of the replicas.
 	MinIsr uint32 `protobuf:"varint,7,opt,name=min_isr,json=minIsr,proto3" json:"min_isr,omitempty"`
 	// An offline partition may lose acknowledged writes in order to get a leader.
 	UncleanElection bool `protobuf:"varint,8,opt,name=unclean_election,json=uncleanElection,proto3" json:"unclean_election,omitempty"`
 	// Nodes already store data for a tracked topic with this name and id, which a restore has forgotten.
-	Adopt bool `protobuf:"varint,9,opt,name=adopt,proto3" json:"adopt,omitempty"`
-	// Feature level 7.
+	Adopt         bool       `protobuf:"varint,9,opt,name=adopt,proto3" json:"adopt,omitempty"`
 	Settings      []*Setting `protobuf:"bytes,10,rep,name=settings,proto3" json:"settings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -453,8 +452,8 @@ func (x *Setting) GetValue() string {
 	return ""
 }
 
-// GrowTopic adds partitions to a topic until it has the given number, so it is safe to repeat. The answer is
-// a Topic without its partitions. It needs feature level 6.
+// GrowTopic adds partitions to a topic until it has the given number, so it is safe to repeat. The answer is a Topic
+// without its partitions.
 type GrowTopic struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -854,16 +853,14 @@ func (x *ReportSettled) GetUnsettled() []*UnsettledGroup {
 	return nil
 }
 
-// ReportLoad tells the controller what the durable partitions cost that the sender leads. It has no
-// answer, and needs feature level 3.
+// ReportLoad tells the controller what the durable partitions cost that the sender leads. It has no answer.
 type ReportLoad struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// How many handlers the node can run at the same time.
 	Processors uint32 `protobuf:"varint,1,opt,name=processors,proto3" json:"processors,omitempty"`
 	// Up to 1,000. Those that are small and idle are left out.
 	Groups []*GroupLoad `protobuf:"bytes,2,rep,name=groups,proto3" json:"groups,omitempty"`
-	// The thousandths of a processor that the whole process has used since its last report, 0 if that is
-	// unknown. This field and the next need feature level 4.
+	// The thousandths of a processor that the whole process has used since its last report, 0 if that is unknown.
 	ProcessorUse uint32 `protobuf:"varint,3,opt,name=processor_use,json=processorUse,proto3" json:"processor_use,omitempty"`
 	// Free bytes on the disk of the node's state files. Not set if they are unknown, or plenty.
 	DiskFreeBytes *uint64 `protobuf:"varint,4,opt,name=disk_free_bytes,json=diskFreeBytes,proto3,oneof" json:"disk_free_bytes,omitempty"`
@@ -945,8 +942,8 @@ type GroupLoad struct {
 	Splitting bool `protobuf:"varint,6,opt,name=splitting,proto3" json:"splitting,omitempty"`
 	// That of the partition when it was measured, 0 before its first split.
 	Modulus uint32 `protobuf:"varint,7,opt,name=modulus,proto3" json:"modulus,omitempty"`
-	// Feature level 5. What its transactions have sent to other partitions of its kind, and all its turns,
-	// in a second. Neither is set for a kind that must not have a home.
+	// What its transactions have sent to other partitions of its kind, and all its turns, in a second. Neither is set for
+	// a kind that must not have a home.
 	Hops          uint32 `protobuf:"varint,8,opt,name=hops,proto3" json:"hops,omitempty"`
 	Turns         uint32 `protobuf:"varint,9,opt,name=turns,proto3" json:"turns,omitempty"`
 	unknownFields protoimpl.UnknownFields

@@ -66,13 +66,6 @@ func (k recordedKafka) restoreAll(backup string) {
 	k.wait(first, len(k.members))
 }
 
-// offeredVersions asks the first node.
-func (k recordedKafka) offeredVersions() string {
-	answer, err := new(kmsg.ApiVersionsRequest).RequestWith(k.t.Context(), k.client().SeedBrokers()[0])
-	k.must(err)
-	return fmt.Sprint(answer.ApiKeys)
-}
-
 func TestSeekReadsLittle(t *testing.T) {
 	k := newStockKafka(t, 3)
 	first, count := k.members[0], *backfillMegabytes*1000

@@ -333,9 +333,9 @@ func (x *StatePart) GetData() []byte {
 	return nil
 }
 
-// ToLeader carries a message to an actor on the node that leads the metadata, from a node that doesn't
-// reach that one. It goes to the proxy of a node with a replica, and from there to the proxy of the
-// leader. The actor's answer takes the same way back. Feature level 4.
+// ToLeader carries a message to an actor on the node that leads the metadata, from a node that doesn't reach that one.
+// It goes to the proxy of a node with a replica, and from there to the proxy of the leader. The actor's answer takes
+// the same way back.
 type ToLeader struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The id of the actor.

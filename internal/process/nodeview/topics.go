@@ -20,7 +20,7 @@ type ReadTopics struct {
 	Timeout time.Duration
 }
 
-// WriteTopics applies a command to the metadata at most once, provided that all nodes have its feature level, and at least level 6.
+// WriteTopics applies a command to the metadata at most once, provided that all nodes have its feature level.
 type WriteTopics struct {
 	Command proto.Message
 	Timeout time.Duration

@@ -537,7 +537,7 @@ func (x *Chunk) GetGone() bool {
 	return false
 }
 
-// GetSettings asks a node for its settings for backups on a schedule. It needs feature level 5.
+// GetSettings asks a node for its settings for backups on a schedule.
 type GetSettings struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields

@@ -21,12 +21,11 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// GetReport asks a node for a page of its replicas, in the order of their groups' names. Only nodes
-// with feature level 3 or more accept it.
+// GetReport asks a node for a page of its replicas, in the order of their groups' names.
 type GetReport struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	After string                 `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"`
-	// From feature level 5. The hash of the asker's own program, if it wants that of the node.
+	// The hash of the asker's own program, if it wants that of the node.
 	Program       uint64 `protobuf:"fixed64,2,opt,name=program,proto3" json:"program,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -89,11 +88,11 @@ type Report struct {
 	// The node could not look at its replicas.
 	Failed  bool     `protobuf:"varint,5,opt,name=failed,proto3" json:"failed,omitempty"`
 	Program *Program `protobuf:"bytes,6,opt,name=program,proto3" json:"program,omitempty"`
-	// From feature level 6. The generation of the process, of which gossip and the metadata learn a moment after its start.
+	// The generation of the process, of which gossip and the metadata learn a moment after its start.
 	Generation uint64 `protobuf:"varint,7,opt,name=generation,proto3" json:"generation,omitempty"`
-	// The fingerprint of its tokens, or 0 if it has none or is below feature level 11.
+	// The fingerprint of its tokens, or 0 if it has none.
 	Tokens uint64 `protobuf:"fixed64,8,opt,name=tokens,proto3" json:"tokens,omitempty"`
-	// From feature level 12, on the first page only.
+	// On the first page only.
 	TcpFailures   []*TCPFailure `protobuf:"bytes,9,rep,name=tcp_failures,json=tcpFailures,proto3" json:"tcp_failures,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -546,7 +545,7 @@ type Problem struct {
 	Group    string                 `protobuf:"bytes,2,opt,name=group,proto3" json:"group,omitempty"`
 	Message  string                 `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
 	NextStep string                 `protobuf:"bytes,4,opt,name=next_step,json=nextStep,proto3" json:"next_step,omitempty"`
-	// Users' data. Nodes below feature level 4 ignore it, and have such data in their own messages.
+	// Users' data.
 	Private       string `protobuf:"bytes,5,opt,name=private,proto3" json:"private,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -617,7 +616,7 @@ func (x *Problem) GetPrivate() string {
 	return ""
 }
 
-// GetLogs asks a node about its copies of replicated logs. Only nodes with feature level 8 or more accept it.
+// GetLogs asks a node about its copies of replicated logs.
 type GetLogs struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The JSON of a logwatch.Query.

@@ -1044,7 +1044,7 @@ type Caller struct {
 	Member     string                 `protobuf:"bytes,1,opt,name=member,proto3" json:"member,omitempty"`
 	Instance   string                 `protobuf:"bytes,2,opt,name=instance,proto3" json:"instance,omitempty"`
 	Generation int32                  `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
-	Cluster    string                 `protobuf:"bytes,4,opt,name=cluster,proto3" json:"cluster,omitempty"` // the present one, or empty below feature level 11
+	Cluster    string                 `protobuf:"bytes,4,opt,name=cluster,proto3" json:"cluster,omitempty"` // the present one
 	// The epochs of the last accepted loss in the cluster, and of the last one in the partitions of a commit.
 	// Both are 0 if there was none, as below feature level 13.
 	KnownLoss     uint64 `protobuf:"varint,5,opt,name=known_loss,json=knownLoss,proto3" json:"known_loss,omitempty"`

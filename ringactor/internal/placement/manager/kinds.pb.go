@@ -22,8 +22,8 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// ReportKinds tells the controller which kinds the sender runs, if its tags have no room for them. It has no
-// answer: the sender repeats it until the metadata have them all. It needs feature level 4.
+// ReportKinds tells the controller which kinds the sender runs, if its tags have no room for them. It has no answer:
+// the sender repeats it until the metadata have them all.
 type ReportKinds struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The sender's generation.
@@ -78,8 +78,8 @@ func (x *ReportKinds) GetKinds() []*metadata.Kind {
 	return nil
 }
 
-// Ping has no answer. If the receiver's process has exited, its machine refuses the packet, which the sender's
-// remote reports. It needs feature level 6.
+// Ping has no answer. If the receiver's process has exited, its machine refuses the packet, which the sender's remote
+// reports.
 type Ping struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -117,7 +117,7 @@ func (*Ping) Descriptor() ([]byte, []int) {
 }
 
 // ReportLinks tells the controller to which running nodes the sender has no connection, among those that declare
-// tracked topics. It has no answer, and is repeated every two seconds. It needs feature level 7.
+// tracked topics. It has no answer, and is repeated every two seconds.
 type ReportLinks struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// In ascending order.
@@ -163,7 +163,7 @@ func (x *ReportLinks) GetUnreachable() []uint64 {
 	return nil
 }
 
-// Clock asks for the receiver's wall clock, and is also the answer. It needs feature level 8.
+// Clock asks for the receiver's wall clock, and is also the answer.
 type Clock struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	UnixMs        int64                  `protobuf:"varint,1,opt,name=unix_ms,json=unixMs,proto3" json:"unix_ms,omitempty"`
@@ -209,7 +209,7 @@ func (x *Clock) GetUnixMs() int64 {
 }
 
 // ReportRoom tells the controller about the sender's disks for logs. It has no answer, and is repeated every ten
-// seconds, or sooner after a change. The controller must have feature level 9.
+// seconds, or sooner after a change.
 type ReportRoom struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Up to 8.

@@ -22,8 +22,8 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Relayed carries a message between a router and the leader of a partition that it can't reach.
-// It goes from router to router, through the node of another replica. Feature level 3.
+// Relayed carries a message between a router and the leader of a partition that it can't reach. It goes from router to
+// router, through the node of another replica.
 type Relayed struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Group string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`

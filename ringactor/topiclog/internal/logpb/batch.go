@@ -38,7 +38,7 @@ const (
 	MaxOrdinaryBody = storage.MaxBytes + 3*storage.MaxEvents
 )
 
-// MaxPage is the most that a reader can ask for at once. A node below feature level 9 gives at most storage.MaxBytes.
+// MaxPage is the most that a reader can ask for at once.
 const MaxPage = 6 << 20
 
 // minCompressed is the size below which compression saves too little to be worth a try.

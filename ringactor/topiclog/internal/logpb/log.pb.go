@@ -136,7 +136,7 @@ type Batch struct {
 	Sequence uint64                 `protobuf:"varint,5,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	Count    uint32                 `protobuf:"varint,6,opt,name=count,proto3" json:"count,omitempty"`
 	Events   []byte                 `protobuf:"bytes,7,opt,name=events,proto3" json:"events,omitempty"` // each after its length as a varint
-	// The events are one block of S2, or Kafka's batches (kafka.go). It needs feature level 8, like the next field.
+	// The events are one block of S2, or Kafka's batches (kafka.go).
 	Compressed bool `protobuf:"varint,8,opt,name=compressed,proto3" json:"compressed,omitempty"`
 	// A gap of so many bytes lies between this batch and the previous one.
 	Skip int64 `protobuf:"varint,9,opt,name=skip,proto3" json:"skip,omitempty"`
@@ -255,8 +255,8 @@ func (x *Batch) GetTransaction() uint64 {
 	return 0
 }
 
-// Request is what a client asks a partition's leader. If it names no operation, it only asks for the bounds.
-// The answer is an Answer or a Failed. A leader below feature level 8 knows only the first five fields.
+// Request is what a client asks a partition's leader. If it names no operation, it only asks for the bounds. The answer
+// is an Answer or a Failed.
 type Request struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	TopicId   string                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
@@ -281,14 +281,12 @@ type Request struct {
 	TimeoutMs uint32 `protobuf:"varint,14,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	// The receiver passes the request on to this node, which the sender can't reach.
 	RelayTo uint64 `protobuf:"varint,15,opt,name=relay_to,json=relayTo,proto3" json:"relay_to,omitempty"`
-	// With appends: the random id of the sender, and how many appends it had given up with unknown outcomes. From feature
-	// level 9 on, a leader refuses the request if it has seen a higher fence of that sender.
-	Dispatcher uint64 `protobuf:"fixed64,16,opt,name=dispatcher,proto3" json:"dispatcher,omitempty"`
-	Fence      uint64 `protobuf:"varint,17,opt,name=fence,proto3" json:"fence,omitempty"`
-	// It needs feature level 10.
-	Export *Export `protobuf:"bytes,18,opt,name=export,proto3" json:"export,omitempty"`
-	// A leader below feature level 11 answers with the bounds alone.
-	SkipOlder *SkipOlder `protobuf:"bytes,19,opt,name=skip_older,json=skipOlder,proto3" json:"skip_older,omitempty"`
+	// With appends: the random id of the sender, and how many appends it had given up with unknown outcomes. A leader
+	// refuses the request if it has seen a higher fence of that sender.
+	Dispatcher uint64     `protobuf:"fixed64,16,opt,name=dispatcher,proto3" json:"dispatcher,omitempty"`
+	Fence      uint64     `protobuf:"varint,17,opt,name=fence,proto3" json:"fence,omitempty"`
+	Export     *Export    `protobuf:"bytes,18,opt,name=export,proto3" json:"export,omitempty"`
+	SkipOlder  *SkipOlder `protobuf:"bytes,19,opt,name=skip_older,json=skipOlder,proto3" json:"skip_older,omitempty"`
 	// With trim: the epoch in which the cleaner has read its base back. A compacted log refuses any other trim.
 	CleanerEpoch uint64 `protobuf:"varint,20,opt,name=cleaner_epoch,json=cleanerEpoch,proto3" json:"cleaner_epoch,omitempty"`
 	// The bounds come with Undecided. A leader below feature level 13 answers with the bounds alone.
@@ -536,7 +534,7 @@ type Export struct {
 	// The batches end with the first that reaches this acknowledged position. Without it, the answer has only the
 	// confirmed bounds and the size.
 	Through *Mark `protobuf:"bytes,2,opt,name=through,proto3" json:"through,omitempty"`
-	// Without through: the cleaner should not trim the log for this long. Feature level 12.
+	// Without through: the cleaner should not trim the log for this long.
 	KeepStartMs   int64 `protobuf:"varint,3,opt,name=keep_start_ms,json=keepStartMs,proto3" json:"keep_start_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -611,7 +609,7 @@ type Append struct {
 	HoldMs  uint32  `protobuf:"varint,7,opt,name=hold_ms,json=holdMs,proto3" json:"hold_ms,omitempty"`
 	// No other call has used this stamp, so repeat and floor mean what they do without a stamp.
 	OnlyCall bool `protobuf:"varint,8,opt,name=only_call,json=onlyCall,proto3" json:"only_call,omitempty"`
-	// Unless it is 0, the batch is stored only if its writer's last sequence is lower. A leader below feature level 10 ignores this.
+	// Unless it is 0, the batch is stored only if its writer's last sequence is lower.
 	First uint64 `protobuf:"varint,9,opt,name=first,proto3" json:"first,omitempty"`
 	// How long its caller will still wait when it arrives. Without it, the timeout of the request counts.
 	TimeoutMs     uint32 `protobuf:"varint,15,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
@@ -729,7 +727,7 @@ type Outcome struct {
 	Reason  string                 `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
 	// If an Append with first has failed: its writer's last sequence, if the leader knows it.
 	Last *uint64 `protobuf:"varint,6,opt,name=last,proto3,oneof" json:"last,omitempty"`
-	// The place is that of an earlier append with the same stamp. A leader below feature level 11 never says so.
+	// The place is that of an earlier append with the same stamp.
 	IsRepeat      bool `protobuf:"varint,7,opt,name=is_repeat,json=isRepeat,proto3" json:"is_repeat,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -829,7 +827,6 @@ type Read struct {
 	// With from_copy: the leader has checked from, and this is its high watermark.
 	High *Mark `protobuf:"bytes,6,opt,name=high,proto3" json:"high,omitempty"`
 	// The reader can ask again with a higher max_bytes, so it prefers a page without events to a part of a batch.
-	// A leader below feature level 9 ignores this.
 	CanGrow bool `protobuf:"varint,7,opt,name=can_grow,json=canGrow,proto3" json:"can_grow,omitempty"`
 	// The reader doesn't unpack Kafka's batches, so max_bytes counts them with their compression.
 	KeepsKafka    bool `protobuf:"varint,8,opt,name=keeps_kafka,json=keepsKafka,proto3" json:"keeps_kafka,omitempty"`
@@ -1323,7 +1320,7 @@ type Mend struct {
 	Gap   *Gap                   `protobuf:"bytes,1,opt,name=gap,proto3" json:"gap,omitempty"`
 	// Places that the asking copy is sure of. Any one that both copies have tells where the batches belong.
 	Anchors []*Place `protobuf:"bytes,2,rep,name=anchors,proto3" json:"anchors,omitempty"`
-	// It asks for the table of writers instead, for a copy that ends here. It needs feature level 9.
+	// It asks for the table of writers instead, for a copy that ends here.
 	WritersAt     *Mark `protobuf:"bytes,3,opt,name=writers_at,json=writersAt,proto3" json:"writers_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1467,7 +1464,7 @@ type Stamps struct {
 	Batches []*Batch `protobuf:"bytes,1,rep,name=batches,proto3" json:"batches,omitempty"`
 	// No writer is missing whose last batch ends after this mark.
 	Since *Mark `protobuf:"bytes,2,opt,name=since,proto3" json:"since,omitempty"`
-	// Only in an Order, from feature level 9 on: the encoded table of writers at the log's start.
+	// Only in an Order: the encoded table of writers at the log's start.
 	Writers       []byte `protobuf:"bytes,3,opt,name=writers,proto3" json:"writers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1598,7 +1595,7 @@ type Frame struct {
 	Pages        bool     `protobuf:"varint,11,opt,name=pages,proto3" json:"pages,omitempty"`
 	PagesReceipt *Receipt `protobuf:"bytes,12,opt,name=pages_receipt,json=pagesReceipt,proto3" json:"pages_receipt,omitempty"`
 	Replies      []*Reply `protobuf:"bytes,13,rep,name=replies,proto3" json:"replies,omitempty"`
-	// The sender measures the round trip, so the receipt mustn't wait. This field and the rest came with feature level 9.
+	// The sender measures the round trip, so the receipt mustn't wait.
 	Prompt bool `protobuf:"varint,14,opt,name=prompt,proto3" json:"prompt,omitempty"`
 	// With receipts: the sender's monotonic clock in nanoseconds.
 	SentAt int64 `protobuf:"varint,15,opt,name=sent_at,json=sentAt,proto3" json:"sent_at,omitempty"`
@@ -2178,7 +2175,7 @@ type Report struct {
 	Damaged bool `protobuf:"varint,8,opt,name=damaged,proto3" json:"damaged,omitempty"`
 	// Only for a compacted log: the bytes that its disk can still take.
 	RoomLeft *int64 `protobuf:"varint,9,opt,name=room_left,json=roomLeft,proto3,oneof" json:"room_left,omitempty"`
-	// The same with the part of its margin that the cleaner may use. A follower below feature level 12 leaves it out.
+	// The same with the part of its margin that the cleaner may use.
 	RoomWithMargin int64 `protobuf:"varint,10,opt,name=room_with_margin,json=roomWithMargin,proto3" json:"room_with_margin,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache

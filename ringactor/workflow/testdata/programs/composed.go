@@ -30,7 +30,6 @@ func handleEdits(p *program, _ string) (string, error) {
 		case 2:
 			return said.Receive(w, 0)
 		}
-		p.traits["stray"] = true
 		workflow.Go(w, p.later("stray", pause))
 		return name, nil
 	})

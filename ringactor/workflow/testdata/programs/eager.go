@@ -5,5 +5,5 @@ import (
 )
 
 func init() {
-	dialects["as in 0.4"] = dialect{operations, requests, []workflow.Option{workflow.EagerSignals()}, workflow.Future[string].MarkHandled}
+	dialects["eager"] = dialect{operations, requests, []workflow.Option{workflow.EagerSignals()}, workflow.Future[string].MarkHandled}
 }

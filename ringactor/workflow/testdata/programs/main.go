@@ -1,6 +1,5 @@
 // This program runs seeded random workflows in a harness, and prints what callers and services see.
-// TestUpgradeKeepsWhatWorkflowsDo in node/e2e builds it with several versions. This file uses only the API of 0.4,
-// and the others add to it.
+// TestUpgradeKeepsWhatWorkflowsDo in node/e2e builds it with this version and with the last release.
 package main
 
 import (
@@ -9,7 +8,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"reflect"
 	"strconv"
 	"strings"
 	"time"
@@ -43,11 +41,10 @@ type (
 
 var dialects = map[string]dialect{"plain": {operations: operations, requests: requests}}
 
-// observation is what became of one seed. Traits names what the function has done, for explaining a difference.
+// observation is what became of one seed.
 type observation struct {
-	End                     string
-	Effects, Answers, Notes []string
-	Traits                  map[string]bool
+	End              string
+	Effects, Answers []string
 }
 
 // program is one replay.
@@ -57,7 +54,6 @@ type program struct {
 	flow    *workflow.Workflow[int, string]
 	rand    *rand.Rand
 	futures []workflow.Future[string]
-	traits  map[string]bool
 }
 
 func (p *program) do(name string) workflow.Future[string] { return workflow.Do(p.w, act, name) }
@@ -114,7 +110,6 @@ var operations = []operation{
 		return p.do(name).Compensate(func(string) {
 			undone := p.do(undo)
 			if _, err := undone.Get(); err != nil {
-				p.traits["fallback"] = true
 				if p.markHandled != nil {
 					p.markHandled(undone)
 				}
@@ -150,7 +145,6 @@ func (p *program) run(in int) (string, error) {
 	}
 	p.do(fmt.Sprintf("saw %q", seen))
 	if in == 0 && p.rand.IntN(5) == 0 {
-		p.traits["continued"] = true
 		return "", workflow.Continue(p.w, 1)
 	}
 	return fmt.Sprint(seen), nil
@@ -177,10 +171,10 @@ func must[T any](value T, err error) T {
 }
 
 func (d dialect) observe(seed uint64) observation {
-	o, ctx := observation{Traits: map[string]bool{}}, context.Background()
+	o, ctx := observation{}, context.Background()
 	var flow *workflow.Workflow[int, string]
 	flow = workflow.Define("flow", func(w *workflow.Run, in int) (string, error) {
-		p := program{dialect: d, w: w, flow: flow, rand: rand.New(rand.NewPCG(seed, uint64(in))), traits: o.Traits}
+		p := program{dialect: d, w: w, flow: flow, rand: rand.New(rand.NewPCG(seed, uint64(in)))}
 		return p.run(in)
 	}, append(d.options, workflow.Signals(said))...)
 	h := ringactor.NewHarness(strict{}, counters.Kind, flow.With(act.Implement(func(_ context.Context, _, in string) (string, error) {
@@ -202,9 +196,6 @@ func (d dialect) observe(seed uint64) observation {
 	status := must(run.Status(ctx))
 	result, err := run.Result(ctx)
 	o.End = fmt.Sprint(status.Phase, " ", result, reasonOf(err), " ", status.Ended.UnixMilli(), " ", must(count.Request(ctx, h, "c", 0)))
-	if notes := reflect.ValueOf(status).FieldByName("Notes"); notes.IsValid() {
-		o.Notes = notes.Interface().([]string)
-	}
 	return o
 }
 

@@ -182,7 +182,7 @@ func (x *SnapshotEnd) GetRecords() *store.Totals {
 // GetInfo is a query of a partition's group.
 type GetInfo struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Asks for Info.remains and the fields after it, which nodes below feature level 6 don't know.
+	// Asks for Info.remains and the fields after it.
 	Remains       bool `protobuf:"varint,1,opt,name=remains,proto3" json:"remains,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -235,8 +235,8 @@ type Info struct {
 	Messages bool `protobuf:"varint,5,opt,name=messages,proto3" json:"messages,omitempty"`
 	// The state may still have records of erased keys, which a split is about to delete.
 	Remains bool `protobuf:"varint,6,opt,name=remains,proto3" json:"remains,omitempty"`
-	// From feature level 7: how many erasures the partition has completed, and the kinds with which it has ever
-	// exchanged a message or a step of a transaction.
+	// How many erasures the partition has completed, and the kinds with which it has ever exchanged a message or a step
+	// of a transaction.
 	Erasures      uint64   `protobuf:"varint,7,opt,name=erasures,proto3" json:"erasures,omitempty"`
 	Peers         []string `protobuf:"bytes,8,rep,name=peers,proto3" json:"peers,omitempty"`
 	unknownFields protoimpl.UnknownFields

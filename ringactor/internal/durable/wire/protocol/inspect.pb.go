@@ -734,7 +734,7 @@ type Selection struct {
 	// The full name of the message.
 	Type  string `protobuf:"bytes,3,opt,name=type,proto3" json:"type,omitempty"`
 	Stuck bool   `protobuf:"varint,4,opt,name=stuck,proto3" json:"stuck,omitempty"`
-	// See PendingView. A leader below feature level 4 ignores it, so only ListItems may have it.
+	// See PendingView.
 	Id            string `protobuf:"bytes,5,opt,name=id,proto3" json:"id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -940,7 +940,6 @@ type PendingView struct {
 	Name     string `protobuf:"bytes,16,opt,name=name,proto3" json:"name,omitempty"`
 	EveryMs  int64  `protobuf:"varint,17,opt,name=every_ms,json=everyMs,proto3" json:"every_ms,omitempty"`
 	Cron     string `protobuf:"bytes,18,opt,name=cron,proto3" json:"cron,omitempty"`
-	// A leader below feature level 4 sets none of the rest.
 	// A WorkID, or the id of an activity.
 	Id         string `protobuf:"bytes,19,opt,name=id,proto3" json:"id,omitempty"`
 	WaitsForId string `protobuf:"bytes,20,opt,name=waits_for_id,json=waitsForId,proto3" json:"waits_for_id,omitempty"`

@@ -610,7 +610,7 @@ type UniqueView struct {
 	Examined uint64 `protobuf:"varint,6,opt,name=examined,proto3" json:"examined,omitempty"`
 	// It stops counting at 10,000.
 	Conflicts uint32 `protobuf:"varint,7,opt,name=conflicts,proto3" json:"conflicts,omitempty"`
-	// From feature level 5, as in rivven.claims.v1.Declaration.
+	// As in rivven.claims.v1.Declaration.
 	StateVersion  uint32 `protobuf:"varint,8,opt,name=state_version,json=stateVersion,proto3" json:"state_version,omitempty"`
 	ValuesId      uint64 `protobuf:"varint,9,opt,name=values_id,json=valuesId,proto3" json:"values_id,omitempty"`
 	Stage         int32  `protobuf:"varint,10,opt,name=stage,proto3" json:"stage,omitempty"`

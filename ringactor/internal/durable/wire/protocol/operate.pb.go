@@ -1051,7 +1051,7 @@ func (x *EffectView) GetName() string {
 	return ""
 }
 
-// Erase begins to erase a key, or asks how far that has got. It needs feature level 6. The answer is Erasing.
+// Erase begins to erase a key, or asks how far that has got. The answer is Erasing.
 type Erase struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Action Erase_Action           `protobuf:"varint,1,opt,name=action,proto3,enum=rivven.effects.v1.Erase_Action" json:"action,omitempty"`
@@ -1120,7 +1120,7 @@ type Erasing struct {
 	WaitsFor string `protobuf:"bytes,2,opt,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`
 	// The kind has unique indexes.
 	HasUniques bool `protobuf:"varint,3,opt,name=has_uniques,json=hasUniques,proto3" json:"has_uniques,omitempty"`
-	// From feature level 7: the kinds from which a transaction can have come to the partition.
+	// The kinds from which a transaction can have come to the partition.
 	EarlierPeers  []string `protobuf:"bytes,4,rep,name=earlier_peers,json=earlierPeers,proto3" json:"earlier_peers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -137,16 +137,15 @@ type Request struct {
 	// Of a request of the runtime: the modulus that its sender takes the partition to have, or 0 if
 	// it knows of no split. With another one the request fails without an effect.
 	Modulus uint32 `protobuf:"varint,6,opt,name=modulus,proto3" json:"modulus,omitempty"`
-	// W3C baggage, which a leader ignores below feature level 5. The headers, which carry the traces, have no room for
-	// the baggage of every request.
+	// W3C baggage. The headers, which carry the traces, have no room for the baggage of every request.
 	Baggage string `protobuf:"bytes,15,opt,name=baggage,proto3" json:"baggage,omitempty"`
-	// The id need not be stored if the turn changes nothing. A leader may ignore this, and does below feature level 5.
+	// The id need not be stored if the turn changes nothing. A leader may ignore this.
 	IdOnlyForChanges bool `protobuf:"varint,7,opt,name=id_only_for_changes,json=idOnlyForChanges,proto3" json:"id_only_for_changes,omitempty"`
 	// Whom the router's node has authenticated as the caller.
 	Principal string `protobuf:"bytes,8,opt,name=principal,proto3" json:"principal,omitempty"`
 	// How long before clock_us the router got the request. A server may ignore it.
 	AgeUs uint32 `protobuf:"varint,9,opt,name=age_us,json=ageUs,proto3" json:"age_us,omitempty"`
-	// Those of a message to an ordinary actor: names and values in turns. A server below feature level 12 ignores them.
+	// Those of a message to an ordinary actor: names and values in turns.
 	Headers [][]byte `protobuf:"bytes,10,rep,name=headers,proto3" json:"headers,omitempty"`
 	// The caller of an ordinary actor has named no timeout, so the server may extend it. See Reply.
 	DefaultTimeout bool `protobuf:"varint,11,opt,name=default_timeout,json=defaultTimeout,proto3" json:"default_timeout,omitempty"`
@@ -285,11 +284,11 @@ type Replies struct {
 	Replies []*Reply               `protobuf:"bytes,3,rep,name=replies,proto3" json:"replies,omitempty"`
 	// Copied from the requests. A message may wait in a queue until the process that it was for has been replaced.
 	Incarnation uint64 `protobuf:"varint,4,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
-	// Feature level 3. The partition has new events. Only the group is set beside it.
+	// The partition has new events. Only the group is set beside it.
 	Published bool `protobuf:"varint,5,opt,name=published,proto3" json:"published,omitempty"`
-	// Feature level 4. The tokens of deferred requests that have their answers now. Only the group and late are set beside it.
+	// The tokens of deferred requests that have their answers now. Only the group and late are set beside it.
 	Replied []string `protobuf:"bytes,6,rep,name=replied,proto3" json:"replied,omitempty"`
-	// Feature level 5. Some of those answers, so that the router needn't ask for them. The number of each is the index of its token.
+	// Some of those answers, so that the router needn't ask for them. The number of each is the index of its token.
 	Late []*Reply `protobuf:"bytes,7,rep,name=late,proto3" json:"late,omitempty"`
 	// The last clock_us of the router plus the time since it arrived, or 0. The router learns the round trip from it.
 	EchoUs int64 `protobuf:"varint,8,opt,name=echo_us,json=echoUs,proto3" json:"echo_us,omitempty"`

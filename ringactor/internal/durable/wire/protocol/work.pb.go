@@ -328,7 +328,7 @@ func (*Report_Abandoned) isReport_Content() {}
 
 func (*Report_Late) isReport_Content() {}
 
-// LateReturn says that an attempt has returned which no longer counts. It needs feature level 5.
+// LateReturn says that an attempt has returned which no longer counts.
 type LateReturn struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Pending.name of its activity.
