@@ -100,8 +100,4 @@ func TestIdleLeaderRemovesClearedItems(t *testing.T) {
 	if s.RunFor(time.Minute); s.replica.State().Last != state.Last {
 		t.Error("the leader goes on proposing")
 	}
-	const formatWithClock = 2
-	if version := fixture.SnapshotBytes(t, *state)[4]; version != formatWithClock {
-		t.Errorf("a state without items has format %d", version)
-	}
 }

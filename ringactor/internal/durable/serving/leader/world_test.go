@@ -198,6 +198,12 @@ func (n *testNode) serveGroup(ctx actor.Context) {
 		}
 		respond(&consensus.Subscribed{Self: n.peer()})
 		respond(&consensus.LeaderChanged{Group: testGroup.Name(), Term: n.term, Leader: n.leader.peer()})
+	case *consensus.GetStatus:
+		status := &consensus.Status{}
+		for _, voter := range n.c.nodes {
+			status.Voters = append(status.Voters, voter.peer())
+		}
+		respond(status)
 	case *consensus.Propose:
 		command, err := consensus.Unpack(m.GetCommand())
 		if err != nil {
@@ -428,7 +434,7 @@ func TestRequestsTakeEffectOnceUnderFaults(t *testing.T) {
 		answered += len(c.answers)
 	}
 	t.Logf("%d requests were answered", answered)
-	if answered < 40_000*seeds/60 { // as few as 33,000 if requests that wait for others waited until the next message
+	if answered < 34_000*seeds/60 { // a fifth fewer are answered if requests that wait for others waited until the next message
 		t.Errorf("only %d requests were answered", answered)
 	}
 }

@@ -38,7 +38,8 @@ func newBatch(s replica.State, handler turn.Handler, now time.Time) *turn.Batch 
 		Group: testGroup, Handler: handler, Settings: settings.Settings{}.WithDefaults(), IDRetention: replies.IDRetention,
 		Directory: func() keymap.Directory { return keymap.NoDirectory }, Decoding: &atomic.Int64{}, Runner: harness.KindOf(harness.NewLocal(now, []turn.Partition{{}}), "").Runner,
 	}
-	return turn.NewBatch(p, turn.Start{State: s, TimeMs: now.UnixMilli(), Clock: &entry.Clock{ElapsedMs: now.UnixMilli()}})
+	clock := &entry.Clock{ElapsedMs: now.UnixMilli(), WallMs: now.UnixMilli()}
+	return turn.NewBatch(p, turn.Start{State: s, TimeMs: now.UnixMilli(), Clock: clock})
 }
 
 // partitionState applies batches one after the other, as a group does.

@@ -36,7 +36,7 @@ func TestDeleteRemovesStateAndReminders(t *testing.T) {
 func TestReminderIsDeliveredOnce(t *testing.T) {
 	p := newPartitionState(t)
 	p.run(p.request(1, "a", wrapperspb.String("remind")))
-	next := reminders.Next(p.state.Tx(), false)
+	next := reminders.Next(p.state.Tx(), true)
 	if want := p.now.Add(time.Second).UnixMilli(); next.GetId().GetDueMs() != want {
 		t.Errorf("due at %d, want %d", next.GetId().GetDueMs(), want)
 	}
@@ -53,7 +53,7 @@ func TestFailedReminderIsDeliveredAgainLater(t *testing.T) {
 	p.run(p.request(1, "a", wrapperspb.String("remind to fail")))
 	var delays []time.Duration
 	for range 12 {
-		next := reminders.Next(p.state.Tx(), false)
+		next := reminders.Next(p.state.Tx(), true)
 		delays = append(delays, time.UnixMilli(next.GetId().GetDueMs()).Sub(p.now))
 		p.now = time.UnixMilli(next.GetId().GetDueMs())
 		p.run(&turn.Request{Key: next.GetKey(), Message: next.GetMessage(), Reminder: next.GetId()})
