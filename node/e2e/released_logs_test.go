@@ -37,7 +37,8 @@ func (r release) recordedLogs() []logBounds {
 
 // unsyncedAppend kills the node when it has written a further batch to the first partition.
 var unsyncedAppend = killPoint{
-	name: "unsynced-append", file: "ringactor/topiclog/internal/segments/log.go", function: "func (l *log) Sync(", when: "l.tail.end.Offset > 1100",
+	name: "unsynced-append", file: "ringactor/topiclog/internal/segments/log.go", function: "func (l *log) Sync(",
+	when: "func() bool { _, end := l.Bounds(); return end.Offset > 1100 }()",
 }
 
 // logsArchive has the data directories "stopped" and "torn". In the latter, the first partition ends in a part of a batch.

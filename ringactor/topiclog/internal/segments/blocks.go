@@ -58,6 +58,9 @@ func (g *blockGuard) forget(name string, from, to int64) {
 	}
 }
 
+// forgetAll makes the next reads try each bad block again.
+func (g *blockGuard) forgetAll() { g.bad = nil }
+
 // read fills a buffer, with zeros for bad blocks and after the end of the file. It returns the number of bytes before
 // that end, and whether it has met a bad block.
 func (g *blockGuard) read(ctx context.Context, name string, offset int64, buffer []byte) (n int, unread bool, err error) {
@@ -164,4 +167,18 @@ func (g *blockGuard) Remove(ctx context.Context, name string) error {
 func (g *blockGuard) Sync(ctx context.Context, name string) error {
 	g.syncs++
 	return g.files.Sync(ctx, name)
+}
+
+// takeSyncs returns the number of syncs since its last call.
+func (g *blockGuard) takeSyncs() uint64 {
+	syncs := g.syncs
+	g.syncs = 0
+	return syncs
+}
+
+// takeSetAside describes the last file that was set aside since its last call, or returns nil.
+func (g *blockGuard) takeSetAside() error {
+	err := g.setAside
+	g.setAside = nil
+	return err
 }

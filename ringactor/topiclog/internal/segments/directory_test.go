@@ -178,8 +178,8 @@ func TestLinksToOneDirectoryShareItsJournal(t *testing.T) {
 	must(t, os.CopyFS(filepath.Join(crashed.DataDir, "events"), os.DirFS(disk)))
 	for i, before := range logs {
 		l := openAt(t, InDirectory("events"), crashed, uint32(i), 9)
-		if !before.state.journaled || before.sharing.journal != logs[0].sharing.journal || l.ID() != before.ID() || intactRanges(t, l) != "0-5" {
-			t.Errorf("log %d has id %d with %s; it relied on a journal: %t", i, l.ID(), intactRanges(t, l), before.state.journaled)
+		if !before.head.journaled || before.sharing.journal != logs[0].sharing.journal || l.ID() != before.ID() || intactRanges(t, l) != "0-5" {
+			t.Errorf("log %d has id %d with %s; it relied on a journal: %t", i, l.ID(), intactRanges(t, l), before.head.journaled)
 		}
 	}
 }
@@ -190,8 +190,8 @@ func TestIdleLogIsSealed(t *testing.T) {
 		fill(t, openAt(t, InDirectory("events"), host, 7, 1), 1, 2, 20)
 		<-time.After(2 * sealDelay)
 		must(t, os.Truncate(filepath.Join(host.DataDir, "events", testHead), headSize+100))
-		if l := openAt(t, InDirectory("events"), host, 7, 2); l.ID() != 2 || l.tail.end.Offset != 1 {
-			t.Errorf("a log that has lost its last write has id %d up to %v", l.ID(), l.tail.end)
+		if l := openAt(t, InDirectory("events"), host, 7, 2); l.ID() != 2 || l.frames.tail.end.Offset != 1 {
+			t.Errorf("a log that has lost its last write has id %d up to %v", l.ID(), l.frames.tail.end)
 		}
 	})
 }

@@ -119,48 +119,6 @@ type cursor struct {
 	end topic.Position
 }
 
-// state is what the head file says about a log.
-type state struct {
-	id   topic.ID // 0 while the log is being dropped
-	salt uint64   // begins each frame
-	// The log consists of the segments first to last. Others from low to high are still to be removed.
-	low, first, last, high uint64
-	base                   int64 // the pos at which segment 0 begins
-	start                  cursor
-	// The frames before synced are durable. Open verifies those from check on.
-	check  cursor
-	synced int64
-	run    uint32 // at least that of each frame before synced
-	// cut means that the bytes after synced are still to be removed.
-	cut bool
-	// settled means that both slots have been synced, and differ at most in check, synced and run.
-	settled bool
-	variant
-
-	// The remaining fields belong to version 2. saves counts the changes of the state, and is 0 in version 1.
-	saves uint64
-	// The events below the offset safe were acknowledged. It may lag, and a seal may change it.
-	safe uint64
-	memo extent
-	// journaled means that the last segment may lack synced frames until the journal has been replayed.
-	journaled bool
-	// isVersion3 gives a journaled state a magic of its own, with the fields of version 2. Only release 0.9 has stored
-	// such a state without it.
-	isVersion3 bool
-	// trimmed is zero unless the log was trimmed beyond start, and the frames in between still linger in the files.
-	// Such a state has version 4.
-	trimmed cursor
-	landmarks
-}
-
-// extent is a part of the state file.
-type extent struct {
-	at, size int64
-	sum      uint32
-}
-
-func (s *state) isVersion2() bool { return s.saves > 0 }
-
 // isKnownHeadMagic reports whether this program can read a head with that magic.
 func isKnownHeadMagic(magic string) bool {
 	variant := variantOf([]byte(magic))
@@ -396,3 +354,6 @@ func (f *frame) before() cursor {
 	}
 	return at
 }
+
+// FrameSize returns the room that a batch takes on the disk.
+func FrameSize(b *logpb.Batch) int { return frameHeaderSize + len(b.Events) }

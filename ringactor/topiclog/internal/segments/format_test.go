@@ -65,7 +65,7 @@ func fillVersion1(t testing.TB, l *log, groups, perGroup, size int) {
 		for _, end := l.Bounds(); len(batches) < perGroup; end.Offset++ {
 			batches = append(batches, logpb.Pack(new(batchAt(end.Offset, size))))
 		}
-		must(t, l.change(t.Context(), func() error { return l.writeAll(t.Context(), batches) }))
+		must(t, l.change(t.Context(), func() error { return l.appender.writeAll(t.Context(), batches) }))
 		must(t, l.Sync(t.Context()))
 	}
 }
@@ -93,7 +93,7 @@ func goldenDisk2(t testing.TB) *testDisk {
 	small := logpb.Pack(new(batchAt(19, 60)))
 	small.Events, small.Compressed = []byte("\x3d\x10\x3c<19>\xde\x04\x00"), true
 	must(t, errors.Join(l.AppendPacked(ctx, []*logpb.Batch{afterGap, small}), l.Sync(ctx), l.TruncateStart(ctx, topic.Position{Epoch: 1, Offset: 7})))
-	l.Accept(l.gaps...)
+	l.Accept(l.gaps.all...)
 	_, err := l.Settle(ctx, 19)
 	must(t, err)
 	return d

@@ -53,7 +53,7 @@ func mendFrom(t testing.TB, l *log, others ...*log) (moved int) {
 	for before := -1; before < moved; {
 		before = moved
 		for _, other := range others {
-			for _, gap := range l.gaps {
+			for _, gap := range l.gaps.all {
 				question, err := l.Question(t.Context(), gap)
 				if must(t, err); question == nil {
 					continue
@@ -80,13 +80,13 @@ func mendFrom(t testing.TB, l *log, others ...*log) (moved int) {
 func TestDamageToAnyByteIsFound(t *testing.T) {
 	whole := newTestDisk(lost, 0)
 	source := open(t, whole.storage(), 1)
-	source.store.segmentBytes = 300
+	source.options.segmentBytes = 300
 	fill(t, source, 5, 2, 20)
-	must(t, whole.Sync(t.Context(), source.stateName()))
+	must(t, whole.Sync(t.Context(), source.files.stateName()))
 	if len(whole.files) != 4 {
 		t.Fatalf("the log has the files %v, want three segments and its state", whole.names())
 	}
-	for number, s := range source.segments {
+	for number, s := range source.segments.all {
 		for at := range whole.files[s.name].visible {
 			d := whole.clone()
 			d.flip(s.name, at)
@@ -116,7 +116,7 @@ func TestLostFilesAreDamage(t *testing.T) {
 	earlier := whole.clone()
 	fill(t, source, 10, 1, 1000)
 	must(t, source.TruncateStart(t.Context(), topic.Position{Epoch: 1, Offset: 5}))
-	segment, state := func(number uint64) string { return segmentName(source.prefix, number) }, source.stateName()
+	segment, state := func(number uint64) string { return segmentName(source.files.prefix, number) }, source.files.stateName()
 	remove := func(names ...string) func(*testDisk) {
 		return func(d *testDisk) {
 			maps.DeleteFunc(d.files, func(name string, _ *testFile) bool { return slices.Contains(names, name) })
@@ -249,7 +249,7 @@ func contents(t *testing.T, l *log) (all []*logpb.Batch) {
 // harm damages anything but the log's last segment and its state file.
 func harm(r *rand.Rand, d *testDisk, l *log) {
 	for range 1 + r.IntN(4) {
-		name := l.segments[r.IntN(len(l.segments)-1)].name
+		name := l.segments.all[r.IntN(len(l.segments.all)-1)].name
 		f := d.files[name]
 		if f == nil || len(f.visible) <= segmentHeaderSize {
 			continue
@@ -279,14 +279,17 @@ func TestCopiesMendEachOther(t *testing.T) {
 				first, start = i+1, all[i].End()
 			}
 			var copies []*log
+			var stores []storage.Storage
 			intact := map[topic.Position]bool{}
 			for id := range topic.ID(3) {
 				d := newTestDisk(lost, 0)
-				l := open(t, d.storage(), 1+id)
-				l.store.segmentBytes = 1000 + r.Int64N(3000)
+				s := d.storage()
+				l := open(t, s, 1+id)
+				l.options.segmentBytes = 1000 + r.Int64N(3000)
 				must(t, errors.Join(l.AppendPacked(ctx, all), l.Sync(ctx)))
 				if harm(r, d, l); r.IntN(2) == 0 || d.files[testHead] == nil {
-					l = open(t, d.storage(), 9)
+					s = d.storage()
+					l = open(t, s, 9)
 				}
 				must(t, l.TruncateStart(ctx, start))
 				scrubAll(t, l)
@@ -294,18 +297,20 @@ func TestCopiesMendEachOther(t *testing.T) {
 					intact[b.End()] = true
 				}
 				copies = append(copies, l)
+				stores = append(stores, s)
 			}
-			fresh := open(t, newTestDisk(lost, 0).storage(), 4)
+			stores = append(stores, newTestDisk(lost, 0).storage())
+			fresh := open(t, stores[3], 4)
 			must(t, errors.Join(fresh.Reset(ctx, start), fresh.AppendPacked(ctx, contents(t, copies[0])), fresh.Sync(ctx)))
 			copies = append(copies, fresh)
 			isMarker := func(b *logpb.Batch) bool { return b.Count == 0 }
 			want := slices.DeleteFunc(all[first:], func(b *logpb.Batch) bool { return !intact[b.End()] || isMarker(b) })
 			for i, l := range slices.Backward(copies) {
 				mendFrom(t, l, copies[:3]...)
-				l = open(t, l.store, 9)
+				l = open(t, stores[i], 9)
 				got := slices.DeleteFunc(contents(t, l), isMarker)
 				if l.ID() != topic.ID(1+i) || !slices.EqualFunc(got, want, func(a, b *logpb.Batch) bool { return a.End() == b.End() && bytes.Equal(a.Events, b.Events) }) {
-					t.Fatalf("copy %d has the id %d and %d of %d batches, with the gaps %v", i, l.ID(), len(got), len(want), l.gaps)
+					t.Fatalf("copy %d has the id %d and %d of %d batches, with the gaps %v", i, l.ID(), len(got), len(want), l.gaps.all)
 				}
 			}
 		})
@@ -327,8 +332,8 @@ func TestCopyWithAnotherHistoryDoesNotMend(t *testing.T) {
 		}
 		copies, d = append(copies, l), newTestDisk(lost, 0)
 	}
-	if scrubAll(t, copies[0]); mendFrom(t, copies[0], copies[1]) > 0 || len(copies[0].gaps) != 1 {
-		t.Errorf("the gaps are %v, want one", copies[0].gaps)
+	if scrubAll(t, copies[0]); mendFrom(t, copies[0], copies[1]) > 0 || len(copies[0].gaps.all) != 1 {
+		t.Errorf("the gaps are %v, want one", copies[0].gaps.all)
 	}
 }
 
@@ -339,7 +344,7 @@ func TestStampsOfRemovedBatchesAreBounded(t *testing.T) {
 	for offset := range uint64(10 * (maxWriters + 1)) {
 		batches = append(batches, storage.Batch{Epoch: 1, Offset: offset, Writer: offset / 10, Sequence: offset % 10, Events: [][]byte{nil}})
 	}
-	must(t, errors.Join(l.Append(t.Context(), batches), l.Sync(t.Context()), l.TruncateStart(t.Context(), batches[502].End()), l.TruncateStart(t.Context(), l.tail.end)))
+	must(t, errors.Join(l.Append(t.Context(), batches), l.Sync(t.Context()), l.TruncateStart(t.Context(), batches[502].End()), l.TruncateStart(t.Context(), l.frames.tail.end)))
 	stamps, err := open(t, realSizes(d), 2).Stamps(t.Context())
 	must(t, err)
 	if oldest := stamps.Batches[len(stamps.Batches)-1]; len(stamps.Batches) != maxWriters*writertable.RemovedPerWriter || oldest.Writer != 1 || oldest.Sequence != 5 || stamps.Since.Offset != 10 {

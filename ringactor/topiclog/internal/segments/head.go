@@ -19,14 +19,29 @@ type slot struct {
 	offset int64
 }
 
-func (l *log) stateName() string { return l.prefix + stateSuffix }
+// head keeps a log's state, and stores it in the slots. The other parts change the state in memory, and then call save
+// if the change must be durable, or outdateSeal if a crash may undo it.
+//
+// A saved state never relies on the journal, unless markReliance has saved it. Its format only ever rises.
+type head struct {
+	files   *logFiles
+	sharing *sharing
+
+	state
+	// checkpoint is state.synced, as a slot has it durably.
+	checkpoint int64
+	// unsealed means that the newer slot lags behind the state.
+	unsealed bool
+	// hasNewEpochEnd means that the landmarks have one that may not be durable yet.
+	hasNewEpochEnd bool
+}
 
 // slots returns the newer slot first.
-func (l *log) slots() [2]slot {
-	if l.state.isVersion2() {
-		return [2]slot{{l.stateName(), 0}, {l.head, olderSlot}}
+func (hd *head) slots() [2]slot {
+	if hd.isVersion2() {
+		return [2]slot{{hd.files.stateName(), 0}, {hd.files.headName, olderSlot}}
 	}
-	return [2]slot{{l.head, newerSlot}, {l.head, olderSlot}}
+	return [2]slot{{hd.files.headName, newerSlot}, {hd.files.headName, olderSlot}}
 }
 
 // headCondition is what a head file turns out to be.
@@ -41,17 +56,22 @@ const (
 
 var anyHeadMagic = regexp.MustCompile(`^` + headMagic[:6] + `\d\d`)
 
-// load reads the state.
-func (l *log) load(ctx context.Context) (s state, _ headCondition, _ error) {
+// load reads the state, which is zero unless a slot is intact.
+func (hd *head) load(ctx context.Context) (found headCondition, err error) {
+	hd.state, found, err = hd.readSlots(ctx)
+	return found, err
+}
+
+func (hd *head) readSlots(ctx context.Context) (s state, _ headCondition, _ error) {
 	data := make([]byte, headSize)
-	_, headErr := l.readFile(ctx, l.head, 0, data)
+	_, headErr := hd.files.readFile(ctx, hd.files.headName, 0, data)
 	if err := unlessMissing(headErr); err != nil {
 		return s, 0, err
 	}
 	older, hasOlder := decodeState(data[olderSlot:])
 	newer, hasNewer := decodeState(data[newerSlot:])
 	if !hasNewer && (!hasOlder || older.isVersion2()) { // any slot of version 1 shows that no upgrade has ended
-		if _, err := l.readFile(ctx, l.stateName(), 0, data[newerSlot:]); unlessMissing(err) != nil {
+		if _, err := hd.files.readFile(ctx, hd.files.stateName(), 0, data[newerSlot:]); unlessMissing(err) != nil {
 			return s, 0, err
 		}
 		newer, hasNewer = decodeState(data[newerSlot:])
@@ -66,9 +86,9 @@ func (l *log) load(ctx context.Context) (s state, _ headCondition, _ error) {
 		return older, headUnsettled, nil
 	case magic != "" && !isKnownHeadMagic(magic):
 		return s, 0, fmt.Errorf("%s has the format %s, which this program doesn't know: "+
-			"run the newer version that has written it", l.volume.describe(l.head), magic)
+			"run the newer version that has written it", hd.files.volume.describe(hd.files.headName), magic)
 	case string(data[:len(brokerMagic)]) == brokerMagic:
-		return s, 0, brokersFile(l.volume.describe(l.head))
+		return s, 0, brokersFile(hd.files.volume.describe(hd.files.headName))
 	case errors.Is(headErr, fs.ErrNotExist):
 		return s, headMissing, nil
 	}
@@ -77,253 +97,197 @@ func (l *log) load(ctx context.Context) (s state, _ headCondition, _ error) {
 
 // restoreSlots writes the loaded state to both slots, although the file of one may be missing. It doesn't count as a save:
 // the only intact slot must get the bytes that it has, so that a torn write can't harm it.
-func (l *log) restoreSlots(ctx context.Context) error {
-	for _, s := range l.slots() {
-		if err := l.files.Create(ctx, s.name); err != nil {
+func (hd *head) restoreSlots(ctx context.Context) error {
+	for _, s := range hd.slots() {
+		if err := hd.files.Create(ctx, s.name); err != nil {
 			return err
 		}
 	}
-	return l.writeSlots(ctx)
+	return hd.writeSlots(ctx)
 }
 
 // upgrade turns a log of version 1 into one of version 2, and prepares it for a format of batches. A log with records
 // is always prepared for Kafka's. Its frames stay as they are. Errors: [ErrFull].
-func (l *log) upgrade(ctx context.Context, batches batchFormat) error {
-	batches = max(batches, l.state.batches)
-	if l.state.hasRecords {
+func (hd *head) upgrade(ctx context.Context, batches batchFormat) error {
+	batches = max(batches, hd.batches)
+	if hd.hasRecords {
 		batches = max(batches, kafkaBatches)
 	}
-	if l.state.isVersion2() {
-		if l.state.batches == batches {
+	if hd.isVersion2() {
+		if hd.batches == batches {
 			return nil
 		}
-		l.state.batches = batches
-		return l.save(ctx)
+		hd.batches = batches
+		return hd.save(ctx)
 	}
-	next, data := l.state, make([]byte, headSize)
+	next, data := hd.state, make([]byte, headSize)
 	next.saves = 1
 	next.settled = false
 	next.batches = batches
 	copy(data, next.encode())
-	err := l.files.Create(ctx, l.stateName())
+	err := hd.files.Create(ctx, hd.files.stateName())
 	if err == nil {
-		err = l.writeDurably(ctx, l.stateName(), 0, data[:slotSize])
+		err = hd.files.writeDurably(ctx, hd.files.stateName(), 0, data[:slotSize])
 	}
 	if err != nil {
 		return orFull(err)
 	}
-	l.state, l.unsealed = next, true
-	return l.writeDurably(ctx, l.head, 0, data)
-}
-
-func (l *log) writeDurably(ctx context.Context, name string, offset int64, data []byte) error {
-	if err := l.files.Write(ctx, name, offset, data); err != nil {
-		return err
-	}
-	return l.files.Sync(ctx, name)
+	hd.state = next
+	hd.unsealed = true
+	return hd.files.writeDurably(ctx, hd.files.headName, 0, data)
 }
 
 // create writes the head of an empty log. The file has no state that could be lost.
-func (l *log) create(ctx context.Context, found headCondition) error {
-	if err := l.files.Create(ctx, l.head); err != nil {
+func (hd *head) create(ctx context.Context, empty state, found headCondition) error {
+	hd.state = empty
+	hd.checkpoint = 0
+	if err := hd.files.Create(ctx, hd.files.headName); err != nil {
 		return err
 	}
 	if found != headMissing {
-		if err := l.files.Truncate(ctx, l.head, 0); err != nil {
+		if err := hd.files.Truncate(ctx, hd.files.headName, 0); err != nil {
 			return err
 		}
 	}
 	data := make([]byte, headSize)
-	copy(data[olderSlot:], l.state.encode())
-	copy(data[newerSlot:], l.state.encode())
-	if err := l.files.Write(ctx, l.head, 0, data); err != nil {
+	copy(data[olderSlot:], hd.encode())
+	copy(data[newerSlot:], hd.encode())
+	if err := hd.files.Write(ctx, hd.files.headName, 0, data); err != nil {
 		return err
 	}
-	l.unsealed = true
-	return l.files.Sync(ctx, l.head)
+	hd.unsealed = true
+	return hd.files.Sync(ctx, hd.files.headName)
 }
 
 // save makes the state durable, and ends the log's reliance on the journal.
-func (l *log) save(ctx context.Context) error {
-	if err := l.syncDirty(ctx); err != nil {
+func (hd *head) save(ctx context.Context) error {
+	if err := hd.sharing.syncDirty(ctx); err != nil {
 		return err
 	}
-	l.state.journaled = false
-	l.state.isVersion3 = false
-	if l.state.isVersion2() {
-		l.state.saves++
+	hd.journaled = false
+	hd.isVersion3 = false
+	if hd.isVersion2() {
+		hd.saves++
 	}
-	if err := l.writeSlots(ctx); err != nil {
+	if err := hd.writeSlots(ctx); err != nil {
 		return err
 	}
-	l.sharing.release(ctx)
+	hd.sharing.release(ctx)
 	return nil
 }
 
 // rescueOlderSlot writes that slot if its block is bad. Until then, a torn write of the newer one would leave none.
-func (l *log) rescueOlderSlot(ctx context.Context) error {
-	if !l.files.isBad(l.head, olderSlot, slotSize) {
+func (hd *head) rescueOlderSlot(ctx context.Context) error {
+	if !hd.files.isBad(hd.files.headName, olderSlot, slotSize) {
 		return nil
 	}
-	return l.writeDurably(ctx, l.head, olderSlot, l.state.encode())
+	return hd.files.writeDurably(ctx, hd.files.headName, olderSlot, hd.encode())
 }
 
-func (l *log) writeSlots(ctx context.Context) error {
-	l.state.settled = false
-	if err := l.rescueOlderSlot(ctx); err != nil {
+func (hd *head) writeSlots(ctx context.Context) error {
+	hd.settled = false
+	if err := hd.rescueOlderSlot(ctx); err != nil {
 		return err
 	}
-	data := l.state.encode()
-	for _, s := range l.slots() {
-		if err := l.writeDurably(ctx, s.name, s.offset, data); err != nil {
+	data := hd.encode()
+	for _, s := range hd.slots() {
+		if err := hd.files.writeDurably(ctx, s.name, s.offset, data); err != nil {
 			return err
 		}
 	}
-	l.checkpoint, l.unsealed = l.state.synced, true
+	hd.checkpoint = hd.synced
+	hd.unsealed = true
 	return nil
 }
 
 // seal notes in the head how far the log is synced. That lets Open skip what precedes it, and tell damage in
 // the last write from a torn end. That needs no sync, because the log is correct without it.
-func (l *log) seal(ctx context.Context) error {
-	if !l.unsealed {
+func (hd *head) seal(ctx context.Context) error {
+	if !hd.unsealed {
 		return nil
 	}
-	l.state.settled, l.unsealed = true, false
-	newer := l.slots()[0]
-	if err := l.files.note(ctx, newer.name, newer.offset, l.state.encode()); err != nil {
+	hd.settled = true
+	hd.unsealed = false
+	newer := hd.slots()[0]
+	if err := hd.files.note(ctx, newer.name, newer.offset, hd.encode()); err != nil {
 		return err
 	}
-	return l.syncLandmarks(ctx)
+	return hd.syncLandmarks(ctx)
 }
 
-// sealSoon lets many syncs share one seal, if there is a timer.
-func (l *log) sealSoon(ctx context.Context) error {
-	if l.store.later == nil {
-		return l.seal(ctx)
-	}
-	if l.unsealed && !l.sealDue {
-		l.sealDue = true
-		l.store.later(func() {
-			_ = l.use(func() error { // the next method reports it
-				l.sealDue, l.err = false, l.seal(context.Background())
-				l.files.closeIdle(context.Background(), l.active().name)
-				return nil
-			})
-		})
-	}
-	return nil
+// noteSync notes that the frames are durable up to a tail. Open will verify them from check on.
+func (hd *head) noteSync(tail, check cursor) {
+	hd.syncTo(tail, check)
+	hd.outdateSeal()
 }
 
-// commit saves a state that has lost segments or the end of one, and then removes those.
-func (l *log) commit(ctx context.Context) error {
-	if err := l.save(ctx); err != nil {
-		return err
-	}
-	return l.tidy(ctx)
-}
-
-// tidy removes what the saved state says is left over.
-func (l *log) tidy(ctx context.Context) error {
-	s := &l.state
-	if !s.cut && s.low == s.first && s.high == s.last {
+// noteSafe notes that the events below an offset were acknowledged. Only version 2 stores that.
+func (hd *head) noteSafe(ctx context.Context, safe uint64) error {
+	if safe <= hd.safe {
 		return nil
 	}
-	if s.low == 0 && s.first > 0 {
-		if err := l.files.Truncate(ctx, l.head, headSize); err != nil {
-			return err
-		}
-		if err := l.files.Sync(ctx, l.head); err != nil {
-			return err
-		}
-	}
-	if err := l.removeSegments(ctx, s.low, s.first); err != nil {
-		return err
-	}
-	if err := l.removeSegments(ctx, max(s.low, s.last+1), s.high+1); err != nil {
-		return err
-	}
-	if s.cut {
-		if err := l.files.Truncate(ctx, l.active().name, l.active().offsetOf(s.synced)); err != nil {
-			return err
-		}
-		if err := l.files.Sync(ctx, l.active().name); err != nil {
-			return err
-		}
-	}
-	s.low, s.high, s.cut = s.first, s.last, false
-	return l.save(ctx)
-}
-
-// removeSegments deletes the files from one number up to before another, apart from the head.
-func (l *log) removeSegments(ctx context.Context, from, to uint64) error {
-	for number := max(from, 1); number < to; number++ {
-		if err := l.files.Remove(ctx, segmentName(l.prefix, number)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// removeAllSegments includes the one after the last, which a crash can leave before the state mentions it.
-func (l *log) removeAllSegments(ctx context.Context) error {
-	return l.removeSegments(ctx, l.state.low, l.state.high+2)
-}
-
-// sweep deletes the segments of a log whose head doesn't say which there are.
-func (l *log) sweep(ctx context.Context) error {
-	names, err := l.files.list(ctx)
-	for _, name := range names {
-		if _, suffix, ok := parseName(name); err == nil && ok && suffix != headSuffix && suffix != brokerSuffix {
-			err = l.files.Remove(ctx, name)
-		}
+	hd.safe = safe
+	isVersion2, err := hd.tryUpgrade(ctx)
+	if isVersion2 {
+		hd.outdateSeal()
 	}
 	return err
 }
 
-func (l *log) drop(ctx context.Context, seen bool) error {
-	s, found, err := l.load(ctx)
-	l.state = s
-	if err == nil && found == headUnsettled && l.state.high > 0 {
-		err = l.restoreSlots(ctx)
-	}
-	if err == nil && l.state.id != 0 && l.state.high > 0 { // otherwise the id and the batches go in one step
-		l.state.id = 0
-		err = l.save(ctx)
-	}
-	if err == nil {
-		err = l.files.removeLeftovers(ctx)
-	}
-	if err == nil {
-		err = l.clear(ctx, found, seen)
-	}
-	if err != nil {
-		return err
-	}
-	return l.files.Remove(ctx, l.head)
-}
+// outdateSeal asks for a seal after a change of the state that needn't be durable.
+func (hd *head) outdateSeal() { hd.unsealed = true }
 
-// clear deletes all files of the log but the head.
-func (l *log) clear(ctx context.Context, found headCondition, seen bool) error {
-	switch {
-	case seen && found == headMissing, found == headUnreadable:
-		return l.sweep(ctx)
-	case found == headMissing:
+// beginCheckpoints takes the state with which the log is opened for durable.
+func (hd *head) beginCheckpoints() { hd.checkpoint = hd.synced }
+
+// checkpointEvery makes a seal durable once the log has been synced by so many bytes since the last such one.
+func (hd *head) checkpointEvery(ctx context.Context, bytes int64) error {
+	if hd.synced-hd.checkpoint < bytes {
 		return nil
 	}
-	if err := l.removeAllSegments(ctx); err != nil {
+	hd.checkpoint = hd.synced
+	if err := hd.seal(ctx); err != nil {
 		return err
 	}
-	if err := l.removeSnapshots(ctx, anySnapshot); err != nil {
-		return err
+	return hd.files.Sync(ctx, hd.slots()[0].name)
+}
+
+// tryUpgrade reports whether the log has version 2 afterwards. It is for what the log can also do without.
+func (hd *head) tryUpgrade(ctx context.Context) (bool, error) {
+	if err := hd.upgrade(ctx, ordinaryBatches); err != nil && !errors.Is(err, ErrFull) {
+		return false, err
 	}
-	if l.state.hasRecords {
-		if err := l.files.Remove(ctx, l.timesName()); err != nil {
+	return hd.isVersion2(), nil
+}
+
+// markReliance makes the log's state say that it needs the journal. It is called after the first record is stored, so that a
+// replay finds a record for each log with that mark.
+func (hd *head) markReliance(ctx context.Context) error {
+	if hd.journaled {
+		return nil
+	}
+	hd.saves++
+	hd.journaled = true
+	hd.isVersion3 = true
+	return hd.writeSlots(ctx)
+}
+
+// checkSlots saves the state again if a slot is damaged or missing. The file with the log's end mustn't be missing.
+func (hd *head) checkSlots(ctx context.Context, lastSegment string) error {
+	data, intact := make([]byte, slotSize), true
+	for _, s := range hd.slots() {
+		_, err := hd.files.size(ctx, s.name)
+		if err == nil {
+			_, err = hd.files.readFile(ctx, s.name, s.offset, data)
+		}
+		if err != nil && (s.name == lastSegment || unlessMissing(err) != nil) {
 			return err
 		}
-		if err := l.files.removeIfPresent(ctx, l.undecidedName()); err != nil {
-			return err
-		}
+		_, ok := decodeState(data)
+		intact = intact && ok && err == nil
 	}
-	return l.files.Remove(ctx, l.stateName())
+	if intact {
+		return nil
+	}
+	return hd.restoreSlots(ctx)
 }

@@ -108,10 +108,10 @@ type journal struct {
 	mu          sync.Mutex // guards the fields below and the members' pins, and is never held during I/O
 	phase       journalPhase
 	members     []*member
-	logs        map[string]*log // the open ones, by prefix
-	next        *commit         // collects records until it gets its turn
-	turn        latch           // opens when the last turn that was asked for has ended
-	backoffLeft int             // how many more requests to join are ignored
+	logs        map[string]*sharing // the open ones, by prefix
+	next        *commit             // collects records until it gets its turn
+	turn        latch               // opens when the last turn that was asked for has ended
+	backoffLeft int                 // how many more requests to join are ignored
 
 	// The remaining fields belong to the caller that has the turn. Callers get it one at a time, in the order of lineUp.
 	file   files
@@ -158,7 +158,7 @@ type commit struct {
 }
 
 func newJournal(o journalOptions, s taskRunner, v volume) *journal {
-	j := &journal{journalOptions: o, taskRunner: s, volume: v, logs: map[string]*log{}, turn: s.newLatch()}
+	j := &journal{journalOptions: o, taskRunner: s, volume: v, logs: map[string]*sharing{}, turn: s.newLatch()}
 	j.turn.open()
 	j.ring.Store(o.size)
 	return j
@@ -191,16 +191,17 @@ func (j *journal) inTurn(ctx context.Context, work func(context.Context) error) 
 
 // join adds a member, and creates the file if there is none. It returns [ErrJournalBusy] if the journal isn't active,
 // as while another log creates it, during the backoff, or while a retired file still has members.
-func (j *journal) join(ctx context.Context, l *log, m *member) error {
-	if size := j.sizeOn(l.room); size > 0 && j.beginCreating() {
-		h := journalHeader{l.store.salt(l.state.id), size, j.block}
-		if err := j.inTurn(ctx, func(ctx context.Context) error { return j.create(ctx, l.room, h) }); err != nil {
+func (j *journal) join(ctx context.Context, log *sharing, m *member, salt uint64) error {
+	disk := log.files.room
+	if size := j.sizeOn(disk); size > 0 && j.beginCreating() {
+		h := journalHeader{salt, size, j.block}
+		if err := j.inTurn(ctx, func(ctx context.Context) error { return j.create(ctx, disk, h) }); err != nil {
 			return err
 		}
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.phase != journalActive || j.logs[l.prefix] != l {
+	if j.phase != journalActive || j.logs[m.prefix] != log {
 		return ErrJournalBusy
 	}
 	j.members = append(j.members, m)
@@ -432,20 +433,20 @@ func (j *journal) release(ctx context.Context, m *member) {
 }
 
 // onOpen notes an open log. Closing the last one retires the journal. j may be nil.
-func (j *journal) onOpen(l *log) {
+func (j *journal) onOpen(log *sharing) {
 	if j != nil {
-		j.locked(func() { j.logs[l.prefix] = l })
+		j.locked(func() { j.logs[log.files.prefix] = log })
 	}
 }
 
 // onClose notes that a log is closed. If that log is still a member, the file stays for a replay. j may be nil.
-func (j *journal) onClose(ctx context.Context, l *log) {
+func (j *journal) onClose(ctx context.Context, log *sharing) {
 	if j == nil {
 		return
 	}
 	j.locked(func() {
-		if j.logs[l.prefix] == l {
-			j.abandon(l.prefix)
+		if j.logs[log.files.prefix] == log {
+			j.abandon(log.files.prefix)
 		}
 		if len(j.logs) == 0 {
 			j.retire()

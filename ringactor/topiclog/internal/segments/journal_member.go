@@ -1,6 +1,10 @@
 package segments
 
-import "context"
+import (
+	"context"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+)
 
 // JournalOwner is the replica of a log that may use the journal. Any log's job may call these methods, so they must not block.
 type JournalOwner interface {
@@ -15,6 +19,10 @@ type JournalOwner interface {
 // sharing is a log's side of the journal. Every save of the state ends a membership, so a member only ever appends to
 // one segment, and no replay can undo another change.
 type sharing struct {
+	files *logFiles
+	// newSalt returns the salt of a journal's file, in case this log has to create one.
+	newSalt func(topic.ID) uint64
+
 	// journal is nil on a disk that has none. owner is nil while the log may not use the journal, and member is nil while
 	// the log doesn't use it.
 	journal *journal
@@ -31,9 +39,8 @@ type sharing struct {
 	wasLost bool
 }
 
-// UseJournal implements [Log].
-func (l *log) UseJournal(owner JournalOwner) {
-	s := &l.sharing
+// allow lets the log use the journal, unless owner is nil or the disk has none.
+func (s *sharing) allow(owner JournalOwner) {
 	if s.journal != nil {
 		s.owner = owner
 	}
@@ -48,39 +55,17 @@ func (s *sharing) onWrite(frames []byte) {
 	}
 }
 
-// syncShared makes the log's frames durable, through the journal if that pays.
-func (l *log) syncShared(ctx context.Context) error {
-	s, unsynced := &l.sharing, l.tail.pos-l.state.synced
-	if unsynced == 0 {
-		return nil
-	}
-	if s.owner == nil || int64(len(s.frames)) != unsynced || !l.state.isVersion2() {
-		return l.sync(ctx)
-	}
-	concurrent := s.journal.syncing.Add(1)
-	defer s.journal.syncing.Add(-1)
-	if !s.wantsJournal(int(concurrent)) || !l.storeRecord(ctx) {
-		return l.leaveJournal(ctx)
-	}
-	s.dirty = l.active().name
-	if err := l.markReliance(ctx); err != nil {
-		return err
-	}
-	l.onSynced()
-	return l.files.checkLink(ctx, s.dirty)
+// canStore reports whether the journal may take all of so many unsynced bytes.
+func (s *sharing) canStore(unsynced int64) bool {
+	return s.owner != nil && int64(len(s.frames)) == unsynced
 }
 
-// markReliance makes the log's state say that it needs the journal. It is called after the first record is stored, so that a
-// replay finds a record for each log with that mark.
-func (l *log) markReliance(ctx context.Context) error {
-	s := &l.state
-	if s.journaled {
-		return nil
-	}
-	s.saves++
-	s.journaled = true
-	s.isVersion3 = true
-	return l.writeSlots(ctx)
+// isActive reports whether the log is a member, and may stay one.
+func (s *sharing) isActive() bool { return s.member != nil && s.owner != nil }
+
+// needsSettling reports whether the log is a member that has to leave, or to give the journal's room back.
+func (s *sharing) needsSettling() bool {
+	return s.member != nil && (s.owner == nil || s.member.isDue.Load())
 }
 
 // wantsJournal updates the log's credit for a small write, and reports whether the write should go through the journal.
@@ -102,16 +87,15 @@ func (s *sharing) wantsJournal(concurrent int) bool {
 	return s.member != nil && s.credit > 0
 }
 
-// storeRecord reports whether the journal has the frames since the last sync.
-func (l *log) storeRecord(ctx context.Context) bool {
-	s := &l.sharing
+// store reports whether the journal has the frames since the last sync, which lie in the last segment.
+func (s *sharing) store(ctx context.Context, st *state, last *segment) bool {
 	r := journalRecord{
-		prefix: l.prefix, salt: l.state.salt, saves: l.state.saves,
-		pos: l.state.synced, offset: l.active().offsetOf(l.state.synced), isBase: s.dirty == "", frames: s.frames,
+		prefix: s.files.prefix, salt: st.salt, saves: st.saves,
+		pos: st.synced, offset: last.offsetOf(st.synced), isBase: s.dirty == "", frames: s.frames,
 	}
 	if s.member == nil {
-		m := &member{prefix: l.prefix, owner: s.owner, pin: unpinned, spread: uint8(l.state.salt >> 56)}
-		if err := s.journal.join(ctx, l, m); err != nil {
+		m := &member{prefix: s.files.prefix, owner: s.owner, pin: unpinned, spread: uint8(st.salt >> 56)}
+		if err := s.journal.join(ctx, s, m, s.newSalt(st.id)); err != nil {
 			s.owner.OnRefusal(err)
 			return false
 		}
@@ -120,7 +104,7 @@ func (l *log) storeRecord(ctx context.Context) bool {
 	}
 	var trimmed cursor
 	if r.isBase || len(r.frames) == 0 { // a replay begins at the base record, and a trim comes without frames
-		trimmed = l.state.trimmed
+		trimmed = st.trimmed
 	}
 	err := s.journal.store(ctx, s.member, &r, trimmed)
 	if err != nil {
@@ -130,45 +114,31 @@ func (l *log) storeRecord(ctx context.Context) bool {
 	return err == nil
 }
 
-// settleJournal leaves the journal or gives its room back, if either is due.
-func (l *log) settleJournal(ctx context.Context) error {
-	s := &l.sharing
-	if s.member == nil || s.owner != nil && !s.member.isDue.Load() {
-		return nil
-	}
-	if err := l.sync(ctx); err != nil {
-		return err
-	}
-	if s.owner != nil && l.storeRecord(ctx) {
-		return nil
-	}
-	return l.leaveJournal(ctx)
-}
-
-// leaveJournal syncs all of the log's frames in its own files, and then saves a state that no longer relies on the journal.
-func (l *log) leaveJournal(ctx context.Context) error {
-	if err := l.sync(ctx); err != nil {
-		return err
-	}
-	if l.state.journaled {
-		return l.save(ctx)
-	}
-	l.sharing.release(ctx)
-	return nil
-}
-
 // syncDirty syncs the frames that only the journal has. After a truncation, their segment may no longer be the last.
-func (l *log) syncDirty(ctx context.Context) error {
-	s := &l.sharing
-	s.frames = nil
+func (s *sharing) syncDirty(ctx context.Context) error {
+	s.forgetWrites()
 	if s.dirty == "" {
 		return nil
 	}
-	if err := l.files.Sync(ctx, s.dirty); err != nil {
+	if err := s.files.Sync(ctx, s.dirty); err != nil {
 		return err
 	}
-	s.dirty = ""
+	s.onSegmentSynced()
 	return nil
+}
+
+func (s *sharing) forgetWrites() { s.frames = nil }
+
+// onStored notes that only the journal has the last frames of a segment durably.
+func (s *sharing) onStored(segment string) { s.dirty = segment }
+
+func (s *sharing) onSegmentSynced() { s.dirty = "" }
+
+// takeLoss reports once that the log has lost its end with the journal.
+func (s *sharing) takeLoss() bool {
+	wasLost := s.wasLost
+	s.wasLost = false
+	return wasLost
 }
 
 func (s *sharing) release(ctx context.Context) {

@@ -108,32 +108,32 @@ func (s *store) replay(ctx context.Context, v volume, prefix string, b *backlog)
 	if _, _, isLog := parseName(prefix + headSuffix); !isLog || b == nil {
 		return nil
 	}
-	l, err := s.newLog(ctx, v, prefix)
+	l, err := s.claimOn(ctx, v, prefix)
 	if err != nil {
 		return err
 	}
-	return errors.Join(l.applyBacklog(ctx, b), l.files.close())
+	return errors.Join(l.head.applyBacklog(ctx, b), l.files.close())
 }
 
 // applyBacklog frees the log from the journal if the backlog is complete. Otherwise the state keeps its flag, from which
 // Open learns that the end is lost.
-func (l *log) applyBacklog(ctx context.Context, b *backlog) error {
-	s, found, err := l.load(ctx)
-	l.state = s
+func (hd *head) applyBacklog(ctx context.Context, b *backlog) error {
+	found, err := hd.load(ctx)
+	s := hd.state
 	switch {
 	case err != nil:
 		return err
 	case found == headMissing, found == headUnreadable:
-		return l.unreadable
+		return hd.files.unreadable
 	case found == headUnsettled: // the disk may still have a flag that the cache no longer shows
-		if err := l.restoreSlots(ctx); err != nil {
+		if err := hd.restoreSlots(ctx); err != nil {
 			return err
 		}
 	}
 	if first := b.records[0]; !s.journaled || s.salt != first.salt || s.saves != first.saves {
 		return nil
 	}
-	err = l.rewriteRecords(ctx, segmentName(l.prefix, s.last), b.records)
+	err = hd.files.rewriteRecords(ctx, segmentName(hd.files.prefix, s.last), b.records)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -141,18 +141,18 @@ func (l *log) applyBacklog(ctx context.Context, b *backlog) error {
 		return err
 	}
 	last := b.records[len(b.records)-1]
-	l.state.synced = max(s.synced, last.pos+int64(len(last.frames)))
-	if b.trimmed.pos > l.start().pos && b.trimmed.pos <= l.state.synced {
-		l.state.trimmed = b.trimmed
+	hd.synced = max(s.synced, last.pos+int64(len(last.frames)))
+	if b.trimmed.pos > hd.readableStart().pos && b.trimmed.pos <= hd.synced {
+		hd.trimmed = b.trimmed
 	}
-	if err := l.save(ctx); err != nil {
+	if err := hd.save(ctx); err != nil {
 		return err
 	}
-	return l.seal(ctx)
+	return hd.seal(ctx)
 }
 
 // rewriteRecords also writes what the file seems to have, because its last sync may have failed.
-func (l *log) rewriteRecords(ctx context.Context, name string, records []journalRecord) error {
+func (lf *logFiles) rewriteRecords(ctx context.Context, name string, records []journalRecord) error {
 	for len(records) > 0 {
 		var data []byte
 		offset := records[0].offset
@@ -163,9 +163,9 @@ func (l *log) rewriteRecords(ctx context.Context, name string, records []journal
 		if len(data) == 0 {
 			continue
 		}
-		if err := l.files.Write(ctx, name, offset, data); err != nil {
+		if err := lf.Write(ctx, name, offset, data); err != nil {
 			return err
 		}
 	}
-	return l.files.Sync(ctx, name)
+	return lf.Sync(ctx, name)
 }

@@ -196,7 +196,7 @@ func TestLogsSyncThemselvesWithoutRoomForAJournal(t *testing.T) {
 	must(t, l.Append(t.Context(), []storage.Batch{batchAt(0, 20)}))
 	d.isFull = true
 	must(t, l.Sync(t.Context()))
-	if head := d.files[l.head]; len(head.changes) > 0 || d.files[journalName] != nil {
+	if head := d.files[l.files.headName]; len(head.changes) > 0 || d.files[journalName] != nil {
 		t.Errorf("%d writes aren't synced, and the disk has %v", len(head.changes), d.names())
 	}
 	d.isFull = false
@@ -349,11 +349,11 @@ func TestDeletedFilesAreNoticedWithAJournal(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows can't delete an open file")
 	}
-	must(t, os.Remove(logs[0].volume.describe(logs[0].head)))
+	must(t, os.Remove(logs[0].files.volume.describe(logs[0].files.headName)))
 	must(t, logs[0].Append(t.Context(), []storage.Batch{batchAt(2, 20)}))
 	expectError(t, logs[0].Sync(t.Context()), "was deleted")
-	must(t, os.Remove(logs[1].volume.describe(journalName)))
-	if fill(t, logs[1], 1, 1, 20); logs[1].state.journaled {
+	must(t, os.Remove(logs[1].files.volume.describe(journalName)))
+	if fill(t, logs[1], 1, 1, 20); logs[1].head.journaled {
 		t.Error("the log relies on a journal that was deleted")
 	}
 }

@@ -31,12 +31,12 @@ type landmarks struct {
 }
 
 // noteFrame learns from a frame of an epoch that directly follows a place.
-func (l *log) noteFrame(before cursor, epoch uint64) {
-	m := &l.state.landmarks
+func (hd *head) noteFrame(before cursor, epoch uint64) {
+	m := &hd.landmarks
 	switch {
-	case before == l.state.start && !m.isStartExact:
+	case before == hd.start && !m.isStartExact:
 		m.isStartExact = true
-	case epoch > before.end.Epoch && before.end.Offset > l.state.start.end.Offset:
+	case epoch > before.end.Epoch && before.end.Offset > hd.start.end.Offset:
 		i, isKnown := slices.BinarySearchFunc(m.epochEnds, before, func(a, b cursor) int { return cmp.Compare(a.end.Offset, b.end.Offset) })
 		switch {
 		case !isKnown && (i > 0 || len(m.epochEnds) < maxEpochEnds):
@@ -47,31 +47,32 @@ func (l *log) noteFrame(before cursor, epoch uint64) {
 		default:
 			return
 		}
-		l.hasNewEpochEnd = true
+		hd.hasNewEpochEnd = true
 	default:
 		return
 	}
-	l.unsealed = l.unsealed || l.state.isVersion2()
+	hd.unsealed = hd.unsealed || hd.isVersion2()
 }
 
 // syncLandmarks follows a seal. It makes that durable if it is the first with the end of an epoch, because nothing could
 // tell that place if a power failure took the seal, and damage the frames.
-func (l *log) syncLandmarks(ctx context.Context) error {
-	s := &l.state
-	if !l.hasNewEpochEnd || !s.isVersion2() || len(s.epochEnds) == 0 {
+func (hd *head) syncLandmarks(ctx context.Context) error {
+	s := &hd.state
+	if !hd.hasNewEpochEnd || !s.isVersion2() || len(s.epochEnds) == 0 {
 		return nil
 	}
 	if s.epochEnds[len(s.epochEnds)-1].pos >= s.synced { // the seal has left it out
 		return nil
 	}
-	l.hasNewEpochEnd = false
-	return l.files.Sync(ctx, l.stateName())
+	hd.hasNewEpochEnd = false
+	return hd.files.Sync(ctx, hd.files.stateName())
 }
 
 // cutLandmarks forgets the epochs that no longer end within the log. One that ends at the tail may go on.
-func (l *log) cutLandmarks() {
-	s := &l.state
-	s.epochEnds = slices.DeleteFunc(s.epochEnds, func(c cursor) bool { return c.end.Offset <= s.start.end.Offset || c.pos >= l.tail.pos })
+func (s *state) cutLandmarks(tail cursor) {
+	s.epochEnds = slices.DeleteFunc(s.epochEnds, func(c cursor) bool {
+		return c.end.Offset <= s.start.end.Offset || c.pos >= tail.pos
+	})
 }
 
 // landmarksSum also covers the state, so that a torn write can't pair it with older landmarks.

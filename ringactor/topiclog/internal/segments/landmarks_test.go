@@ -35,13 +35,13 @@ func TestStoppedCopyFillsAGapAcrossElections(t *testing.T) {
 			l := open(t, d.storage(), 2)
 			must(t, errors.Join(l.AppendPacked(ctx, all), l.Sync(ctx)))
 			if r.IntN(2) == 0 { // a log from before the landmarks learns them in a scrub
-				for _, name := range []string{l.head, l.stateName()} {
+				for _, name := range []string{l.files.headName, l.files.stateName()} {
 					d.put(name, withoutLandmarks(d.files[name].visible))
 				}
 				l = open(t, d.storage(), 9)
 				scrubAll(t, l)
 			}
-			for _, s := range l.segments[r.IntN(2) : len(l.segments)-1] {
+			for _, s := range l.segments.all[r.IntN(2) : len(l.segments.all)-1] {
 				delete(d.files, s.name)
 			}
 			l = open(t, d.storage(), 9)
@@ -52,7 +52,7 @@ func TestStoppedCopyFillsAGapAcrossElections(t *testing.T) {
 			}
 			for _, b := range slices.Concat(all[:common], got) {
 				if b.Count > 0 && !(has(got, b) && has(all, b)) {
-					t.Fatalf("the batch up to %v is missing or wrong; the gaps are %v, and the epochs end at %v", b.End(), l.gaps, l.state.epochEnds)
+					t.Fatalf("the batch up to %v is missing or wrong; the gaps are %v, and the epochs end at %v", b.End(), l.gaps.all, l.head.epochEnds)
 				}
 			}
 		})
@@ -70,9 +70,9 @@ func TestEndOfAnEpochOutlastsAPowerFailure(t *testing.T) {
 		t.Errorf("three writes with an election between them took %d syncs, want 4", syncs)
 	}
 	d.crash()
-	d.flip(l.head, headSize+10*93)
+	d.flip(l.files.headName, headSize+10*93)
 	want := []cursor{{10 * 93, topic.Position{Epoch: 1, Offset: 10}}}
-	if got := open(t, d.storage(), 2).state.epochEnds; !slices.Equal(got, want) {
+	if got := open(t, d.storage(), 2).head.epochEnds; !slices.Equal(got, want) {
 		t.Errorf("the epochs end at %v, want %v", got, want)
 	}
 }
@@ -83,8 +83,8 @@ func TestTruncationForgetsTheEndsOfEpochs(t *testing.T) {
 	fill(t, l, 1, 400, 20)
 	must(t, l.TruncateEnd(t.Context(), topic.Position{Epoch: 18, Offset: 180}))
 	want := []cursor{{160 * 93, topic.Position{Epoch: 16, Offset: 160}}, {170 * 93, topic.Position{Epoch: 17, Offset: 170}}}
-	if !slices.Equal(l.state.epochEnds, want) {
-		t.Errorf("the epochs end at %v, want %v", l.state.epochEnds, want)
+	if !slices.Equal(l.head.epochEnds, want) {
+		t.Errorf("the epochs end at %v, want %v", l.head.epochEnds, want)
 	}
 }
 

@@ -82,7 +82,7 @@ func TestManyEventsOutlastAPowerFailureInTheJournalAndInTheTableOfWriters(t *tes
 		must(t, l.AppendPacked(t.Context(), []*logpb.Batch{b}))
 		must(t, l.Sync(t.Context()))
 	}
-	if head := d.files[l.head]; len(head.synced) == len(head.visible) {
+	if head := d.files[l.files.headName]; len(head.synced) == len(head.visible) {
 		t.Fatal("the last batch didn't go through the journal")
 	}
 	d.crash()

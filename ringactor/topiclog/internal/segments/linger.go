@@ -21,69 +21,63 @@ const lingerShare = 32 << 10
 // lingers reports whether the files still have frames that a trim has removed for readers.
 func (s *state) lingers() bool { return s.trimmed != cursor{} }
 
-// start returns where the log begins for its users.
-func (l *log) start() cursor {
-	if l.state.lingers() {
-		return l.state.trimmed
+// readableStart returns where the log begins for its users.
+func (s *state) readableStart() cursor {
+	if s.lingers() {
+		return s.trimmed
 	}
-	return l.state.start
+	return s.start
 }
 
 // mayLinger reports whether the frames before a place may stay in the files for now. Only a replica removes them
 // in time, so nothing lingers in a log that an app's own storage wraps.
-func (l *log) mayLinger(before cursor) bool {
-	if l.onClosed == nil || !l.state.isVersion2() || len(l.gaps) > 0 || l.state.synced < l.tail.pos {
+func (tr *truncator) mayLinger(before cursor) bool {
+	if !tr.allowsLingering || !tr.head.isVersion2() || len(tr.gaps.all) > 0 || tr.head.synced < tr.frames.tail.pos {
 		return false
 	}
-	limit := l.store.lingerBytes
-	if l.room != nil {
-		if disk := l.room.State(); disk.Size > 0 || disk.Full {
+	limit := tr.options.lingerBytes
+	if tr.files.room != nil {
+		if disk := tr.files.room.State(); disk.Size > 0 || disk.Full {
 			limit = min(limit, disk.Room/lingerShare)
 		}
 	}
-	return l.state.start.pos < before.pos && before.pos-l.state.start.pos <= limit
+	return tr.head.start.pos < before.pos && before.pos-tr.head.start.pos <= limit
 }
 
 // noteTrim makes a new start durable. A member of the journal shares the sync for that, and stays a member.
-func (l *log) noteTrim(ctx context.Context, at cursor) error {
-	l.state.trimmed = at
-	l.oldestMs = 0
-	if s := &l.sharing; l.state.journaled && s.member != nil && s.owner != nil && l.storeRecord(ctx) {
-		l.unsealed = true
+func (tr *truncator) noteTrim(ctx context.Context, at cursor) error {
+	tr.head.trimmed = at
+	tr.frames.forgetOldest()
+	if tr.appender.storeTrim(ctx) {
+		tr.head.outdateSeal()
 		return nil
 	}
-	return l.save(ctx)
+	return tr.head.save(ctx)
 }
 
-// RemoveLingering implements [Log].
-func (l *log) RemoveLingering(ctx context.Context) error {
-	return l.change(ctx, func() error { return l.removeLingering(ctx) })
-}
-
-func (l *log) removeLingering(ctx context.Context) error {
-	if !l.state.lingers() {
+func (tr *truncator) removeLingering(ctx context.Context) error {
+	if !tr.head.lingers() {
 		return nil
 	}
-	at, isExact, err := l.placeOfStart(ctx, l.state.trimmed.end) // damage may have come since
+	at, isExact, err := tr.frames.placeOfStart(ctx, tr.head.trimmed.end) // damage may have come since
 	if err != nil {
 		return err
 	}
-	return l.trim(ctx, at, isExact)
+	return tr.trim(ctx, at, isExact)
 }
 
 // settleLingering removes the frames if the log has a gap, which might lie among them, or if the disk needs the room.
-func (l *log) settleLingering(ctx context.Context) error {
-	if l.state.lingers() && (len(l.gaps) > 0 || l.room.Full()) {
-		return l.removeLingering(ctx)
+func (tr *truncator) settleLingering(ctx context.Context) error {
+	if tr.head.lingers() && (len(tr.gaps.all) > 0 || tr.files.room.Full()) {
+		return tr.removeLingering(ctx)
 	}
 	return nil
 }
 
 // cutLingering keeps the noted start within new bounds. It lies beyond the tail only if the log has lost its end.
-func (l *log) cutLingering() {
-	s := &l.state
-	if s.lingers() && storage.Compare(s.trimmed.end, l.tail.end) > 0 {
-		s.trimmed = l.tail
+func (s *state) cutLingering(tail cursor) {
+	if s.lingers() && storage.Compare(s.trimmed.end, tail.end) > 0 {
+		s.trimmed = tail
 	}
 	if s.trimmed.pos <= s.start.pos || storage.Compare(s.trimmed.end, s.start.end) <= 0 {
 		s.trimmed = cursor{}

@@ -110,13 +110,13 @@ func TestLingeringFramesLookRemoved(t *testing.T) {
 		a.isReadable = err == nil
 		return a
 	}
-	if got, want := ask(logs[0]), ask(logs[1]); got != want || !logs[0].state.lingers() {
+	if got, want := ask(logs[0]), ask(logs[1]); got != want || !logs[0].head.lingers() {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 	stamps, err := logs[0].Stamps(t.Context())
 	must(t, err)
-	if want, _ := logs[1].Stamps(t.Context()); !proto.Equal(stamps, want) || logs[0].state.start != logs[1].state.start {
-		t.Errorf("the stamps before %v are %v, want %v", logs[0].state.start, stamps, want)
+	if want, _ := logs[1].Stamps(t.Context()); !proto.Equal(stamps, want) || logs[0].head.start != logs[1].head.start {
+		t.Errorf("the stamps before %v are %v, want %v", logs[0].head.start, stamps, want)
 	}
 }
 
@@ -126,7 +126,7 @@ func TestDamageAmongLingeringFramesIsNoGap(t *testing.T) {
 	l.Attach(nil)
 	fill(t, l, 9, 1, 20)
 	must(t, l.TruncateStart(t.Context(), endOf(5)))
-	d.flip(l.head, headSize+int(l.start().pos)-frameHeaderSize)
+	d.flip(l.files.headName, headSize+int(l.head.readableStart().pos)-frameHeaderSize)
 	for next := int64(-1); next != 0; {
 		var err error
 		if next, err = l.Scrub(t.Context(), max(next, 0), 1<<20); err != nil && !strings.Contains(err.Error(), storage.ErrDamaged.Error()) {
@@ -146,7 +146,7 @@ func TestOnlyFewFramesLinger(t *testing.T) {
 	for offset := uint64(1); offset < 100; offset++ {
 		fill(t, l, 1, 1, 500)
 		must(t, l.TruncateStart(t.Context(), endOf(offset)))
-		if lingering := l.start().pos - l.state.start.pos; lingering > l.store.lingerBytes {
+		if lingering := l.head.readableStart().pos - l.head.start.pos; lingering > l.options.lingerBytes {
 			t.Fatalf("%d bytes linger", lingering)
 		}
 	}

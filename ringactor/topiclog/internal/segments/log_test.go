@@ -95,8 +95,8 @@ func TestFramesAfterAHoleAreGoneForGood(t *testing.T) {
 	clear(d.files[testHead].visible[headSize : headSize+93])
 	d = d.clone()
 	fill(t, open(t, d.storage(), 2), 1, 1, 20)
-	if l := open(t, d.storage(), 3); l.ID() != 1 || l.tail.end.Offset != 1 {
-		t.Errorf("id %d up to %v, want 1 up to offset 1", l.ID(), l.tail.end)
+	if l := open(t, d.storage(), 3); l.ID() != 1 || l.frames.tail.end.Offset != 1 {
+		t.Errorf("id %d up to %v, want 1 up to offset 1", l.ID(), l.frames.tail.end)
 	}
 }
 
@@ -150,7 +150,7 @@ func TestWorkIsSmallBesideTheData(t *testing.T) {
 		_, end := l.Bounds()
 		fill(t, l, 1, 1, size)
 		expect("reading the tail", size+100, func() { _, err := readFrom(t, l, end.Offset, 1<<20); must(t, err) })
-		l.token++
+		l.frames.token++
 		expect("seeking", 6*size+maxProbe, func() { _, err := l.Read(t.Context(), end.Offset/2, 1); must(t, err) })
 	}
 }

@@ -24,13 +24,13 @@ const (
 
 // readMemo returns an empty memo if there is none, or if it is damaged. Without stamps, a memo says nothing about the
 // batches before the log's start, so a table of writers that relies on it counts them as unseen.
-func (l *log) readMemo(ctx context.Context) (*logpb.Memo, error) {
-	memo, where := &logpb.Memo{}, l.state.memo
+func (hd *head) readMemo(ctx context.Context) (*logpb.Memo, error) {
+	memo, where := &logpb.Memo{}, hd.memo
 	if where.size == 0 {
 		return memo, nil
 	}
 	data := make([]byte, where.size)
-	_, err := l.readFile(ctx, l.stateName(), where.at, data)
+	_, err := hd.files.readFile(ctx, hd.files.stateName(), where.at, data)
 	if err != nil || crc32.Checksum(data, castagnoli) != where.sum || memo.UnmarshalVT(data) != nil {
 		return &logpb.Memo{}, unlessMissing(err)
 	}
@@ -40,84 +40,52 @@ func (l *log) readMemo(ctx context.Context) (*logpb.Memo, error) {
 // writeMemo stores a memo without overwriting the present one, which stays valid until the caller saves the state. If the
 // present memo begins 600 bytes after the slot, a new one of 500 bytes goes before it, and one of 700 bytes after it.
 // If the disk is full the memo is given up, because nothing may keep a log from freeing room.
-func (l *log) writeMemo(ctx context.Context, memo *logpb.Memo) error {
+func (hd *head) writeMemo(ctx context.Context, memo *logpb.Memo) error {
 	data, _ := memo.MarshalVT() // numbers and texts can't fail
-	old := l.state.memo
-	l.state.memo = extent{}
+	old := hd.memo
+	hd.memo = extent{}
 	if len(data) == 0 || len(data) > maxMemo {
 		return nil
 	}
-	if ok, err := l.tryUpgrade(ctx); !ok {
+	if ok, err := hd.tryUpgrade(ctx); !ok {
 		return err
 	}
 	next := extent{slotSize, int64(len(data)), crc32.Checksum(data, castagnoli)}
 	if old.size > 0 && next.at+next.size > old.at {
 		next.at = old.at + old.size
 	}
-	err := l.writeDurably(ctx, l.stateName(), next.at, data)
+	err := hd.files.writeDurably(ctx, hd.files.stateName(), next.at, data)
 	if filesystem.IsNoSpace(err) {
 		return nil
 	}
-	l.state.memo = next
+	hd.memo = next
 	return err
 }
 
-func (l *log) saveGaps(ctx context.Context) error {
-	if !l.gapsChanged {
-		return nil
-	}
-	memo, err := l.readMemo(ctx)
-	if err != nil {
-		return err
-	}
-	old := l.state.memo
-	memo.Gaps, l.gapsChanged = l.gaps, false
-	if err := l.writeMemo(ctx, memo); err != nil {
-		return err
-	}
-	if l.state.memo.size == 0 && memo.Stamps != nil { // without room, the stamps matter more than gaps that a scrub finds again
-		l.state.memo = old
-	}
-	return l.save(ctx)
-}
-
-// Stamps implements [Log].
-func (l *log) Stamps(ctx context.Context) (stamps *logpb.Stamps, _ error) {
-	err := l.change(ctx, func() error {
-		if err := l.removeLingering(ctx); err != nil { // that adds their stamps to the memo
-			return err
-		}
-		memo, err := l.readMemo(ctx)
-		stamps = memo.Stamps
-		return err
-	})
-	return stamps, err
-}
-
-// keepStamps writes the memo for a log that is about to begin at a later place.
-func (l *log) keepStamps(ctx context.Context, start cursor) error {
-	from := max(l.state.start.pos, l.tail.pos-writertable.Window)
+// stampsBefore returns the stamps for the memo of a log that is about to begin at a later place, or nil.
+func (ws *writers) stampsBefore(ctx context.Context, start cursor) (*logpb.Stamps, error) {
+	from := max(ws.head.start.pos, ws.frames.tail.pos-writertable.Window)
 	if from >= start.pos { // what is left fills the window
-		return l.writeMemo(ctx, &logpb.Memo{Gaps: l.gaps})
+		return nil, nil
 	}
-	memo, err := l.readMemo(ctx)
+	memo, err := ws.head.readMemo(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	b, err := l.searchPos(ctx, from)
+	b, err := ws.frames.searchPos(ctx, from)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	recent := recentStamps{since: b.before.end}
-	if memo.Stamps != nil && from == l.state.start.pos {
+	if memo.Stamps != nil && from == ws.head.start.pos {
 		recent.load(memo.Stamps)
 	}
-	w := l.newWindow(start.pos, minProbe)
+	w := ws.frames.newWindow(start.pos, minProbe)
 	defer w.close()
 	for pos := b.before.pos; pos < start.pos; {
 		f, ok, err := w.next(ctx, pos, start.pos)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if !ok {
 			break
@@ -135,7 +103,7 @@ func (l *log) keepStamps(ctx context.Context, start cursor) error {
 	if recent.through != start.end {
 		recent = recentStamps{since: start.end}
 	}
-	return l.writeMemo(ctx, &logpb.Memo{Stamps: recent.stamps(), Gaps: l.gaps})
+	return recent.stamps(), nil
 }
 
 // recentStamps collects the headers of removed batches that a memo keeps, oldest first. Every writer with a batch between

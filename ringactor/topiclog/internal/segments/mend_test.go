@@ -112,7 +112,7 @@ func TestFileThatIsPutBackIsUsed(t *testing.T) {
 			l := open(t, d.storage(), 1)
 			fill(t, l, 30, 1, 1000)
 			must(t, l.TruncateStart(t.Context(), topic.Position{Epoch: 3, Offset: 25}))
-			file := segmentName(l.prefix, tc.number)
+			file := segmentName(l.files.prefix, tc.number)
 			content := d.files[file].visible
 			delete(d.files, file)
 			l = open(t, d.storage(), 2)
@@ -130,7 +130,7 @@ func TestFileThatIsPutBackIsUsed(t *testing.T) {
 			if tc.scrubs {
 				scrubAll(t, l)
 			}
-			question, err := l.Question(t.Context(), l.gaps[0])
+			question, err := l.Question(t.Context(), l.gaps.all[0])
 			if isSame := bytes.Equal(d.files[file].visible, content); question != nil || err != nil || !isSame {
 				t.Fatalf("the file is unchanged: %t; the log asks for %v; error %v", isSame, question.GetGap(), err)
 			}
@@ -143,11 +143,11 @@ func TestFileThatIsPutBackIsUsed(t *testing.T) {
 func TestPatchSparesAFileThatHasJustBeenPutBack(t *testing.T) {
 	source, d := twoCopies(t)
 	must(t, open(t, d.storage(), 1).TruncateStart(t.Context(), topic.Position{Epoch: 3, Offset: 25}))
-	file := segmentName(source.prefix, 1)
+	file := segmentName(source.files.prefix, 1)
 	content := d.files[file].visible
 	delete(d.files, file)
 	l := open(t, d.storage(), 2)
-	question, err := l.Question(t.Context(), l.gaps[0])
+	question, err := l.Question(t.Context(), l.gaps.all[0])
 	must(t, err)
 	patch, err := source.Patch(t.Context(), question, 2000)
 	must(t, err)
@@ -165,10 +165,10 @@ func TestBadBlockCostsOnlyItsEvents(t *testing.T) {
 		size := len(whole.files[name].visible)
 		for at := 1; at < size; at += blockSize {
 			for _, reopens := range []bool{false, true} {
-				if reopens && name == source.active().name && at/blockSize == (size-1074)/blockSize {
+				if reopens && name == source.segments.active().name && at/blockSize == (size-1074)/blockSize {
 					continue
 				}
-				t.Run(fmt.Sprint(strings.TrimPrefix(name, source.prefix), "/", at, reopens), func(t *testing.T) {
+				t.Run(fmt.Sprint(strings.TrimPrefix(name, source.files.prefix), "/", at, reopens), func(t *testing.T) {
 					d := &blockDisk{testDisk: whole.clone()}
 					l := open(t, d.storage(), 2)
 					d.files[name].unreadable = at
@@ -195,7 +195,7 @@ func TestBadBlockCostsOnlyItsEvents(t *testing.T) {
 
 func TestOnlyCopyKeepsTheFileWithItsBadBlock(t *testing.T) {
 	source, d := twoCopies(t)
-	name := segmentName(source.prefix, 1)
+	name := segmentName(source.files.prefix, 1)
 	d.files[name].unreadable = 1
 	l := open(t, d.storage(), 2)
 	scrubAll(t, l)
@@ -217,7 +217,7 @@ func TestBadBlockWaitsForRoom(t *testing.T) {
 	d.files[testHead].unreadable = 9000
 	l := open(t, d.storage(), 2)
 	scrubAll(t, l)
-	question, err := l.Question(t.Context(), l.gaps[0])
+	question, err := l.Question(t.Context(), l.gaps.all[0])
 	must(t, err)
 	patch, err := source.Patch(t.Context(), question, 2000)
 	must(t, err)
@@ -242,7 +242,7 @@ func TestBadBlockIsRarelyRead(t *testing.T) {
 			t.Fatalf("the read has ended with %v", err)
 		}
 		if i%100 == 0 {
-			_, err = l.Question(t.Context(), l.gaps[0])
+			_, err = l.Question(t.Context(), l.gaps.all[0])
 			must(t, err)
 		}
 	}
@@ -251,15 +251,15 @@ func TestBadBlockIsRarelyRead(t *testing.T) {
 		t.Error("want at most 30")
 	}
 	d.files[testHead].unreadable = 0
-	if question, err := l.Question(t.Context(), l.gaps[0]); question != nil || err != nil {
+	if question, err := l.Question(t.Context(), l.gaps.all[0]); question != nil || err != nil {
 		t.Errorf("after the block has recovered, Question = %v, %v", question, err)
 	}
 }
 
 // fillGaps does what a replica does, and returns the size of the frames that it has fetched.
 func fillGaps(ctx context.Context, l, source *log, patchBytes int) (fetched int, _ error) {
-	for len(l.gaps) > 0 {
-		question, err := l.Question(ctx, l.gaps[0])
+	for len(l.gaps.all) > 0 {
+		question, err := l.Question(ctx, l.gaps.all[0])
 		if err != nil {
 			return 0, err
 		}
@@ -287,10 +287,10 @@ func TestMendingReadsAtMostThreeTimesItsSegment(t *testing.T) {
 		source := open(t, whole.storage(), 1)
 		fill(t, source, 1, 1, 30_000)
 		fill(t, source, 1, 1, 10)
-		source.store.segmentBytes = int64(size)
+		source.options.segmentBytes = int64(size)
 		fill(t, source, 1, size/(eventSize+frameHeaderSize)+1, eventSize)
 		fill(t, source, 3, 1, 10)
-		name := segmentName(source.prefix, 1)
+		name := segmentName(source.files.prefix, 1)
 		for harm, apply := range map[string]func(*testFile){
 			"emptied":       func(f *testFile) { *f = testFile{} },
 			"zeroed":        func(f *testFile) { clear(f.visible) },
@@ -300,10 +300,10 @@ func TestMendingReadsAtMostThreeTimesItsSegment(t *testing.T) {
 			d := &blockDisk{testDisk: whole.clone()}
 			apply(d.files[name])
 			l := open(t, d.storage(), 2)
-			for place, err := l.Scrub(t.Context(), 0, 500_000); len(l.gaps) == 0; place, err = l.Scrub(t.Context(), place, 500_000) {
+			for place, err := l.Scrub(t.Context(), 0, 500_000); len(l.gaps.all) == 0; place, err = l.Scrub(t.Context(), place, 500_000) {
 				must(t, err)
 			}
-			missing := int(l.gaps[0].To.Pos - l.gaps[0].From.Pos)
+			missing := int(l.gaps.all[0].To.Pos - l.gaps.all[0].From.Pos)
 			d.read, whole.read = 0, 0
 			fetched, err := fillGaps(t.Context(), l, source, 512<<10)
 			must(t, err)
@@ -311,7 +311,7 @@ func TestMendingReadsAtMostThreeTimesItsSegment(t *testing.T) {
 			if d.read+whole.read > 3*size || fetched != missing {
 				t.Errorf("that is too much, or %d bytes were fetched for %d", fetched, missing)
 			}
-			expectRanges(t, l, 1, fmt.Sprint("0-", source.tail.end.Offset))
+			expectRanges(t, l, 1, fmt.Sprint("0-", source.frames.tail.end.Offset))
 		}
 	}
 }
@@ -319,8 +319,8 @@ func TestMendingReadsAtMostThreeTimesItsSegment(t *testing.T) {
 // The power fails at each call of the disk, while the log renews its head and a segment, and fills three gaps.
 func TestPowerCutsDuringMendingLoseNothing(t *testing.T) {
 	source, whole := twoCopies(t)
-	last := source.active().name
-	whole.flip(segmentName(source.prefix, 1), 9000)
+	last := source.segments.active().name
+	whole.flip(segmentName(source.files.prefix, 1), 9000)
 	bad := map[string]int{testHead: 1, last: 5000}
 	for loss := range anyOfThem + 1 {
 		for calls, isDone := 0, false; !isDone; calls += await.ScaleLong(23, 1) {

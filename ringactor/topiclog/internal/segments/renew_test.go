@@ -13,7 +13,7 @@ import (
 
 func TestUnreadableEndIsSetAsideOnlyBesideAnotherCopy(t *testing.T) {
 	source, d := twoCopies(t)
-	f := d.files[source.active().name]
+	f := d.files[source.segments.active().name]
 	f.unreadable = 9000
 	f.visible = f.visible[:3*blockSize]
 	if _, err := d.storage().Open(t.Context(), topic.Host{Node: 1}, testKey, 2); !errors.Is(err, syscall.EIO) || len(d.asides()) > 0 {
@@ -31,7 +31,7 @@ func TestRealFileIsRenewed(t *testing.T) {
 	defer opened.Close()
 	l := opened.(*log)
 	fill(t, l, 1, 20, 1000)
-	file := l.volume.describe(testHead)
+	file := l.files.volume.describe(testHead)
 	before, err := os.Stat(file)
 	must(t, err)
 	failures := 1 + blockTries // so the first block is bad
@@ -42,10 +42,10 @@ func TestRealFileIsRenewed(t *testing.T) {
 		failures--
 		return syscall.EIO
 	})()
-	must(t, l.use(func() error { return l.files.renew(WithOtherCopy(t.Context()), testHead, 0, l.state.encode()) }))
+	must(t, l.use(func() error { return l.files.renew(WithOtherCopy(t.Context()), testHead, 0, l.head.encode()) }))
 	fill(t, l, 1, 1, 1000)
 	expectRanges(t, l, 1, "3-21")
-	if aside, err := os.Stat(l.volume.describe(l.files.asideName(0))); err != nil || aside.Size() != before.Size() {
+	if aside, err := os.Stat(l.files.volume.describe(l.files.asideName(0))); err != nil || aside.Size() != before.Size() {
 		t.Errorf("the old file is %v; error %v", aside, err)
 	}
 }

@@ -65,8 +65,8 @@ func (f *restoredFolder) Open(ctx context.Context, key logcopy.Key, id uint64) (
 	l := opened.(*log)
 	// Without a saved table of writers, a large log would forget them when its node starts.
 	l.KeepWriters(new(writertable.Budget).Limit(writertable.Count{}))
-	if l.tail.end == (topic.Position{}) {
-		if err := l.files.Create(ctx, l.prefix+restoringSuffix); err != nil {
+	if l.frames.tail.end == (topic.Position{}) {
+		if err := l.files.Create(ctx, l.files.prefix+restoringSuffix); err != nil {
 			return nil, errors.Join(err, l.Close())
 		}
 	}
@@ -108,7 +108,7 @@ func (f *restoredFolder) removeMarks(ctx context.Context, first func(topic.Key) 
 // restoredLog is a [logcopy.Copy].
 type restoredLog struct{ log *log }
 
-func (r restoredLog) End() logcopy.Position { return logcopy.Position(r.log.tail.end) }
+func (r restoredLog) End() logcopy.Position { return logcopy.Position(r.log.frames.tail.end) }
 
 func (r restoredLog) EpochEnd(ctx context.Context, epoch uint64) (logcopy.Position, error) {
 	end, err := r.log.EpochEnd(ctx, epoch)
@@ -127,15 +127,15 @@ func (r restoredLog) Append(ctx context.Context, batches []logcopy.Batch) error 
 			Count: b.Count, Events: b.Events, Compressed: b.Compressed, Skip: b.Skip,
 		}
 	}
-	l, before := r.log, r.log.tail
+	l, before := r.log, r.log.frames.tail
 	if err := l.AppendPacked(ctx, packed); err != nil {
 		return err
 	}
 	if err := l.Sync(ctx); err != nil {
 		return err
 	}
-	l.Accept(&logpb.Gap{From: before.place(), To: l.tail.place()})
-	_, err := l.Settle(ctx, l.tail.end.Offset)
+	l.Accept(&logpb.Gap{From: before.place(), To: l.frames.tail.place()})
+	_, err := l.Settle(ctx, l.frames.tail.end.Offset)
 	return err
 }
 

@@ -14,68 +14,69 @@ type standIn struct {
 	size int64
 }
 
-func (l *log) sizeOrZero(ctx context.Context, name string) (int64, error) {
-	size, err := l.files.size(ctx, name)
-	if err != nil {
-		return 0, unlessMissing(err)
-	}
-	return size, nil
-}
-
 // revisit looks again at the file of a segment, and for those that are missing between it and the next.
-func (l *log) revisit(ctx context.Context, index int) error {
-	if index+1 == len(l.segments) {
+func (fl *frameList) revisit(ctx context.Context, index int) error {
+	if index+1 == len(fl.segments.all) {
 		return nil
 	}
-	if err := l.revisitFile(ctx, &l.segments[index]); err != nil {
+	isPlaced, err := fl.segments.revisitFile(ctx, index)
+	if isPlaced {
+		fl.onNewFrames(fl.segments.all[index].from.pos, fl.segments.endOf(0))
+	}
+	if err != nil {
 		return err
 	}
-	s, next := l.segments[index], l.segments[index+1]
-	for number := s.number + 1; number < next.number; number++ {
-		from, ok, err := l.beginningOf(ctx, number)
-		if err != nil {
-			return err
-		}
-		if ok && s.from.pos <= from.pos && from.pos <= next.from.pos {
-			l.segments = slices.Insert(l.segments, index+1, segment{number, segmentName(l.prefix, number), from, segmentHeaderSize})
-			l.onNewFrames(from.pos, next.from.pos)
-			break
-		}
+	isFound, err := fl.segments.findMissing(ctx, index)
+	if isFound {
+		fl.onNewFrames(fl.segments.all[index+1].from.pos, fl.segments.endOf(index+1))
 	}
-	return nil
+	return err
 }
 
-func (l *log) revisitFile(ctx context.Context, s *segment) error {
-	size, err := l.sizeOrZero(ctx, s.name) // this also closes a file that has been replaced
-	if err != nil || s.number == 0 || s.number != l.state.first {
-		return err
+// findMissing adds the first segment that has turned up after the one with an index, which mustn't be the last.
+func (sl *segmentList) findMissing(ctx context.Context, index int) (isFound bool, _ error) {
+	s, next := sl.all[index], sl.all[index+1]
+	for number := s.number + 1; number < next.number; number++ {
+		from, ok, err := sl.beginningOf(ctx, number)
+		if err != nil {
+			return false, err
+		}
+		if ok && s.from.pos <= from.pos && from.pos <= next.from.pos {
+			found := segment{number, segmentName(sl.files.prefix, number), from, segmentHeaderSize}
+			sl.all = slices.Insert(sl.all, index+1, found)
+			return true, nil
+		}
 	}
-	from, ok, err := l.beginningOf(ctx, s.number)
-	if err == nil && !ok && s.name == l.standIn.name && size != l.standIn.size {
+	return false, nil
+}
+
+// revisitFile reports whether it has learned where the first segment really begins.
+func (sl *segmentList) revisitFile(ctx context.Context, index int) (isPlaced bool, _ error) {
+	s := &sl.all[index]
+	size, err := sl.files.sizeOrZero(ctx, s.name) // this also closes a file that has been replaced
+	if err != nil || s.number == 0 || s.number != sl.state.first {
+		return false, err
+	}
+	from, ok, err := sl.beginningOf(ctx, s.number)
+	if err == nil && !ok && s.name == sl.standIn.name && size != sl.standIn.size {
 		var first *frame
 		found := *s
-		if first, err = l.place(ctx, &found, []int64{s.from.pos}); first == nil && err == nil {
-			l.standIn.size = size
+		if first, err = sl.place(ctx, &found, []int64{s.from.pos}); first == nil && err == nil {
+			sl.standIn.size = size
 		}
 		from, ok = found.from, first != nil
 	}
-	if ok && from.pos <= l.state.start.pos && (from.pos != s.from.pos || s.name == l.standIn.name) {
-		s.from, l.standIn = from, standIn{}
-		l.onNewFrames(from.pos, l.endOf(0))
+	isPlaced = ok && from.pos <= sl.state.start.pos && (from.pos != s.from.pos || s.name == sl.standIn.name)
+	if isPlaced {
+		s.from = from
+		sl.standIn = standIn{}
 	}
-	return unlessLeftAlone(err)
+	return isPlaced, unlessLeftAlone(err)
 }
 
 // beginningOf returns where a segment begins, if its file has an intact header and belongs to this log.
-func (l *log) beginningOf(ctx context.Context, number uint64) (_ cursor, ok bool, _ error) {
-	data, err := l.readHeader(ctx, number)
+func (sl *segmentList) beginningOf(ctx context.Context, number uint64) (_ cursor, ok bool, _ error) {
+	data, err := sl.files.readSegmentHeader(ctx, number)
 	h, ok := decodeSegmentHeader(data)
-	return h.from, ok && h.salt == l.state.salt && h.number == number, err
-}
-
-// onNewFrames is called when frames may have appeared from one pos up to another.
-func (l *log) onNewFrames(from, to int64) {
-	l.barren = l.barren.without(from, to)
-	l.oldestMs = 0
-	l.token = l.store.cache.newToken()
+	return h.from, ok && h.salt == sl.state.salt && h.number == number, err
 }

@@ -21,7 +21,7 @@ func TestScrubReadsTheDiskAndNotItsCache(t *testing.T) {
 		must(t, unix.Getrusage(unix.RUSAGE_SELF, &after))
 		return 512 * int64(after.Inblock-before.Inblock) //nolint:unconvert // it has 32 bits on some systems
 	}
-	fd, err := unix.Open(l.volume.describe(testHead), unix.O_RDONLY, 0)
+	fd, err := unix.Open(l.files.volume.describe(testHead), unix.O_RDONLY, 0)
 	must(t, err)
 	defer unix.Close(fd)
 	must(t, unix.Fadvise(fd, 0, 0, unix.FADV_DONTNEED))

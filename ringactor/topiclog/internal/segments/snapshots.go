@@ -25,7 +25,7 @@ const (
 // snapshots tracks the two files in which a log saves its table of writers. They are written in turn, so a crash leaves
 // one intact. Both reach at least to the log's start, so either is enough to rebuild the table.
 type snapshots struct {
-	files [2]snapshotFile
+	pair [2]snapshotFile
 	// isNewLog means that Open has created the log, so its first append needn't look for files.
 	isNewLog bool
 	// number counts the snapshots. Its last bit selects the file.
@@ -49,16 +49,12 @@ func (f *snapshotFile) covers(start topic.Position) bool {
 	return !f.isWrong && !f.isDue && storage.Compare(f.through, start) >= 0
 }
 
-func (s *snapshots) next() *snapshotFile { return &s.files[(s.number+1)%2] }
+func (s *snapshots) next() *snapshotFile { return &s.pair[(s.number+1)%2] }
 
 // outdate is for a table that knows something which no replay would bring back.
 func (s *snapshots) outdate() {
-	s.files[0].isDue = true
-	s.files[1].isDue = true
-}
-
-func (l *log) snapshotName(number uint64) string {
-	return fmt.Sprintf("%s%d%s", l.prefix, number%2, writersSuffix)
+	s.pair[0].isDue = true
+	s.pair[1].isDue = true
 }
 
 func encodeSnapshot(salt, number uint64, t *writertable.Table) []byte {
@@ -81,14 +77,14 @@ func decodeSnapshot(data []byte, salt uint64) (_ *writertable.Table, number uint
 }
 
 // readSnapshots judges both files, and returns the newest intact table, or nil.
-func (l *log) readSnapshots(ctx context.Context) (newest *writertable.Table, _ error) {
-	s := &l.writers.snapshots
+func (ws *writers) readSnapshots(ctx context.Context) (newest *writertable.Table, _ error) {
+	s := &ws.snapshots
 	if s.isNewLog && s.number == 0 {
 		return nil, nil
 	}
-	for i := range s.files {
-		file, name := &s.files[i], l.snapshotName(uint64(i))
-		data, err := l.readWhole(ctx, name)
+	for i := range s.pair {
+		file, name := &s.pair[i], ws.files.snapshotName(uint64(i))
+		data, err := ws.files.readWhole(ctx, name)
 		if err != nil {
 			return nil, err
 		}
@@ -96,18 +92,18 @@ func (l *log) readSnapshots(ctx context.Context) (newest *writertable.Table, _ e
 		if len(data) == 0 {
 			continue
 		}
-		t, number := decodeSnapshot(data, l.state.salt)
+		t, number := decodeSnapshot(data, ws.head.salt)
 		if t == nil {
 			file.isWrong = true
-			s.damage = fmt.Errorf("%s is damaged or incomplete", l.volume.describe(name))
+			s.damage = fmt.Errorf("%s is damaged or incomplete", ws.files.volume.describe(name))
 			continue
 		}
 		file.through = t.Through()
-		_, ok, err := l.contains(ctx, file.through)
+		_, ok, err := ws.frames.contains(ctx, file.through)
 		if err != nil {
 			return nil, err
 		}
-		file.isWrong = !ok && storage.Compare(file.through, l.state.start.end) > 0
+		file.isWrong = !ok && storage.Compare(file.through, ws.head.start.end) > 0
 		if newest == nil || number > s.number {
 			newest = t
 			s.number = number
@@ -118,19 +114,19 @@ func (l *log) readSnapshots(ctx context.Context) (newest *writertable.Table, _ e
 }
 
 // readWhole returns nothing for a file that is missing.
-func (l *log) readWhole(ctx context.Context, name string) ([]byte, error) {
-	size, err := l.snapshotSize(ctx, name)
+func (lf *logFiles) readWhole(ctx context.Context, name string) ([]byte, error) {
+	size, err := lf.snapshotSize(ctx, name)
 	if err != nil {
 		return nil, unlessMissing(err)
 	}
 	data := make([]byte, min(size, maxSnapshot))
-	_, err = l.readFile(ctx, name, 0, data)
+	_, err = lf.readFile(ctx, name, 0, data)
 	return data, unlessMissing(err)
 }
 
 // snapshotSize returns 1 for a file that can't be read, which so counts as damaged.
-func (l *log) snapshotSize(ctx context.Context, name string) (int64, error) {
-	size, err := l.files.size(ctx, name)
+func (lf *logFiles) snapshotSize(ctx context.Context, name string) (int64, error) {
+	size, err := lf.size(ctx, name)
 	if errors.Is(err, syscall.EIO) {
 		return 1, nil
 	}
@@ -138,51 +134,48 @@ func (l *log) snapshotSize(ctx context.Context, name string) (int64, error) {
 }
 
 // checkSnapshots lets the next Settle replace the files that are damaged, and save the stamps that only frames contain.
-func (l *log) checkSnapshots(ctx context.Context) (err error) {
-	ws := &l.writers
+func (ws *writers) checkSnapshots(ctx context.Context) (err error) {
 	if ws.table == nil {
-		err = l.loadWriters(ctx)
+		err = ws.load(ctx)
 	} else {
-		_, err = l.readSnapshots(ctx)
+		_, err = ws.readSnapshots(ctx)
 	}
-	if ws.table != nil && ws.files[ws.number%2].through.Offset < l.tail.end.Offset {
+	if ws.table != nil && ws.pair[ws.number%2].through.Offset < ws.frames.tail.end.Offset {
 		ws.next().isDue = true
 	}
 	return err
 }
 
-// settleWriters writes the snapshots that are due.
-func (l *log) settleWriters(ctx context.Context) error {
-	ws := &l.writers
+// settle writes the snapshots that are due. After a new gap both are, since no replay could read its stamps.
+func (ws *writers) settle(ctx context.Context, hasNewGap bool) error {
 	if ws.table == nil {
 		return nil
 	}
-	if l.gapsChanged && len(l.gaps) > 0 {
+	if hasNewGap {
 		ws.outdate()
 	}
-	needsFirst := ws.number == 0 && l.liveBytes() >= firstReplay/2
-	if needsFirst || ws.unsaved >= max(l.store.snapshotBytes, snapshotRatio*ws.size) {
+	needsFirst := ws.number == 0 && ws.frames.liveBytes() >= firstReplay/2
+	if needsFirst || ws.unsaved >= max(ws.options.snapshotBytes, snapshotRatio*ws.size) {
 		ws.next().isDue = true
 	}
-	if ws.fullAt == [2]cursor{l.state.start, l.tail} {
+	if ws.fullAt == [2]cursor{ws.head.start, ws.frames.tail} {
 		return nil
 	}
-	return l.saveWriters(ctx, l.state.start.end)
+	return ws.save(ctx, ws.head.start.end)
 }
 
-// saveWriters makes both files reach to a start. If the disk is full it leaves that for later, because nothing may keep
+// save makes both files reach to a start. If the disk is full it leaves that for later, because nothing may keep
 // a log from freeing room.
-func (l *log) saveWriters(ctx context.Context, start topic.Position) error {
-	ws := &l.writers
-	for range ws.files {
-		if ws.table == nil || ws.files[0].covers(start) && ws.files[1].covers(start) {
+func (ws *writers) save(ctx context.Context, start topic.Position) error {
+	for range ws.pair {
+		if ws.table == nil || ws.pair[0].covers(start) && ws.pair[1].covers(start) {
 			break
 		}
-		err := orFull(l.writeSnapshot(ctx))
+		err := orFull(ws.writeSnapshot(ctx))
 		if errors.Is(err, ErrFull) {
-			ws.fullAt = [2]cursor{l.state.start, l.tail}
+			ws.fullAt = [2]cursor{ws.head.start, ws.frames.tail}
 			// Once the start has passed a wrong snapshot, nothing would show that it is wrong.
-			return l.removeSnapshots(ctx, func(f snapshotFile) bool { return f.isWrong })
+			return ws.removeSnapshots(ctx, func(f snapshotFile) bool { return f.isWrong })
 		}
 		if err != nil {
 			return err
@@ -191,28 +184,27 @@ func (l *log) saveWriters(ctx context.Context, start topic.Position) error {
 	return nil
 }
 
-func (l *log) writeSnapshot(ctx context.Context) error {
-	ws := &l.writers
-	file, name := ws.next(), l.snapshotName(ws.number+1)
-	data := encodeSnapshot(l.state.salt, ws.number+1, ws.table)
-	size, err := l.snapshotSize(ctx, name)
+func (ws *writers) writeSnapshot(ctx context.Context) error {
+	file, name := ws.next(), ws.files.snapshotName(ws.number+1)
+	data := encodeSnapshot(ws.head.salt, ws.number+1, ws.table)
+	size, err := ws.files.snapshotSize(ctx, name)
 	if growth := len(data) - int(size); growth > smallGrowth {
-		if !l.room.Spare(growth) {
+		if !ws.files.room.Spare(growth) {
 			return ErrFull
 		}
-		defer l.room.Done(growth)
+		defer ws.files.room.Done(growth)
 	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		err = l.files.Create(ctx, name)
+		err = ws.files.Create(ctx, name)
 	case err != nil:
 	case file.isWrong: // this gives up any bad block
-		err = l.files.Truncate(ctx, name, 0)
+		err = ws.files.Truncate(ctx, name, 0)
 	case size > int64(len(data)):
-		err = l.files.Truncate(ctx, name, int64(len(data)))
+		err = ws.files.Truncate(ctx, name, int64(len(data)))
 	}
 	if err == nil {
-		err = l.writeDurably(ctx, name, 0, data)
+		err = ws.files.writeDurably(ctx, name, 0, data)
 	}
 	if err != nil {
 		file.isWrong = true
@@ -225,23 +217,25 @@ func (l *log) writeSnapshot(ctx context.Context) error {
 	return nil
 }
 
-func anySnapshot(snapshotFile) bool { return true }
-
-// removeSnapshots looks before it deletes, because most logs have no snapshots and a deletion syncs the folder.
-func (l *log) removeSnapshots(ctx context.Context, matches func(snapshotFile) bool) error {
-	for i, file := range l.writers.files {
+func (ws *writers) removeSnapshots(ctx context.Context, matches func(snapshotFile) bool) error {
+	for i, file := range ws.pair {
 		if !matches(file) {
 			continue
 		}
-		name := l.snapshotName(uint64(i))
-		_, err := l.snapshotSize(ctx, name)
-		if err == nil {
-			err = l.files.Remove(ctx, name)
-		}
-		if unlessMissing(err) != nil {
+		if err := ws.files.removeSnapshot(ctx, uint64(i)); err != nil {
 			return err
 		}
-		l.writers.files[i] = snapshotFile{isDue: l.writers.table != nil}
+		ws.pair[i] = snapshotFile{isDue: ws.table != nil}
 	}
 	return nil
+}
+
+// removeSnapshot looks before it deletes, because most logs have no snapshots and a deletion syncs the folder.
+func (lf *logFiles) removeSnapshot(ctx context.Context, number uint64) error {
+	name := lf.snapshotName(number)
+	_, err := lf.snapshotSize(ctx, name)
+	if err == nil {
+		err = lf.Remove(ctx, name)
+	}
+	return unlessMissing(err)
 }

@@ -167,7 +167,7 @@ func (s *store) claim(ctx context.Context, host topic.Host, key topic.Key, mayGi
 	if err := j.recoverFor(ctx, s, prefix, mayGiveUp); err != nil {
 		return nil, err
 	}
-	l, err := s.newLog(ctx, v, prefix)
+	l, err := s.claimOn(ctx, v, prefix)
 	if err != nil {
 		return nil, err
 	}
@@ -175,14 +175,12 @@ func (s *store) claim(ctx context.Context, host topic.Host, key topic.Key, mayGi
 	return l, nil
 }
 
-func (s *store) newLog(ctx context.Context, v volume, prefix string) (*log, error) {
+func (s *store) claimOn(ctx context.Context, v volume, prefix string) (*log, error) {
 	f, err := v.claim(ctx, prefix)
 	if err != nil {
 		return nil, err
 	}
-	head := segmentName(prefix, 0)
-	guard := &blockGuard{files: f, volume: v, prefix: head[:len(prefix)]}
-	return &log{store: s, volume: v, files: guard, head: head, prefix: head[:len(prefix)], token: s.cache.newToken()}, nil
+	return newLog(&s.options, &s.cache, v, f, prefix), nil
 }
 
 // Open implements [storage.Storage].
@@ -200,8 +198,8 @@ func (s *store) Open(ctx context.Context, host topic.Host, key topic.Key, newID 
 		}
 		return nil, errors.Join(err, l.files.setAside, l.files.close())
 	}
-	l.files.closeIdle(ctx, l.active().name)
-	l.sharing.journal.onOpen(l)
+	l.files.closeIdle(ctx, l.segments.active().name)
+	l.sharing.journal.onOpen(&l.sharing)
 	return l, nil
 }
 
@@ -211,7 +209,7 @@ func (s *store) Drop(ctx context.Context, host topic.Host, key topic.Key) error 
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(l.drop(ctx, s.see(host, key)), l.files.close()); err != nil {
+	if err := errors.Join(l.head.drop(ctx, s.see(host, key)), l.files.close()); err != nil {
 		return err
 	}
 	s.mu.Lock()

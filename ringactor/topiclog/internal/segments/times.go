@@ -25,6 +25,17 @@ import (
 // maxStretches limits the file to 52 KiB. When it is full, the smallest neighbours are joined.
 const maxStretches = 1024
 
+// timeIndex keeps the file of stretches.
+type timeIndex struct {
+	options *options
+	files   *logFiles
+	head    *head
+	frames  *frameList
+
+	// newest is the stretch at the end of the log. It counts only while the log contains its end, like any other.
+	newest growingStretch
+}
+
 // A stretch is an entry of the time index. It covers the events from an offset up to a position, and latest is the
 // highest time of their records.
 type stretch struct {
@@ -49,83 +60,73 @@ func (s *growingStretch) add(b *logpb.Batch) {
 	s.weight += int64(frameHeaderSize + b.Weight())
 }
 
-func (l *log) timesName() string { return l.prefix + timesSuffix }
-
-// noteTimes is called with batches that were just written after a position.
-func (l *log) noteTimes(ctx context.Context, after topic.Position, batches []*logpb.Batch) {
-	if !l.state.hasTimes() {
+// note is called with batches that were just written after a position.
+func (ti *timeIndex) note(ctx context.Context, after topic.Position, batches []*logpb.Batch) {
+	if !ti.head.hasTimes() {
 		return
 	}
-	if l.newest.end != after || l.newest.weight == 0 { // the log was opened, truncated or reset, or has a gap
-		l.newest = stretchAfter(after)
+	if ti.newest.end != after || ti.newest.weight == 0 { // the log was opened, truncated or reset, or has a gap
+		ti.newest = stretchAfter(after)
 	}
 	for _, b := range batches {
-		l.newest.add(b)
+		ti.newest.add(b)
 	}
-	if l.newest.weight >= l.store.checkpointBytes {
-		l.saveStretch(ctx, l.newest.stretch)
-		l.newest = growingStretch{}
+	if ti.newest.weight >= ti.options.checkpointBytes {
+		ti.saveStretch(ctx, ti.newest.stretch)
+		ti.newest = growingStretch{}
 	}
 }
 
 // saveStretch ignores errors, because they only cost a later search some reading.
-func (l *log) saveStretch(ctx context.Context, s stretch) {
-	if !l.state.hasTimes() || l.room.Full() {
+func (ti *timeIndex) saveStretch(ctx context.Context, s stretch) {
+	if !ti.head.hasTimes() || ti.files.room.Full() {
 		return
 	}
-	size, err := l.files.size(ctx, l.timesName())
+	size, err := ti.files.size(ctx, ti.files.timesName())
 	if errors.Is(err, fs.ErrNotExist) {
-		err = l.files.Create(ctx, l.timesName())
+		err = ti.files.Create(ctx, ti.files.timesName())
 	}
 	list, at := []stretch{s}, size/stretchSize*stretchSize
 	if err == nil && at >= maxStretches*stretchSize {
-		list, at = append(joinStretches(l.loadStretches(ctx), maxStretches/2), s), 0
-		err = l.files.Truncate(ctx, l.timesName(), 0)
+		list, at = append(joinStretches(ti.loadStretches(ctx), maxStretches/2), s), 0
+		err = ti.files.Truncate(ctx, ti.files.timesName(), 0)
 	}
 	if err != nil {
 		return
 	}
 	var data []byte
 	for _, s := range list {
-		data = append(data, encodeRecord(timesMagic, l.state.salt, s.from, s.end.Epoch, s.end.Offset, uint64(s.latest))...)
+		entry := encodeRecord(timesMagic, ti.head.salt, s.from, s.end.Epoch, s.end.Offset, uint64(s.latest))
+		data = append(data, entry...)
 	}
-	_ = l.files.note(ctx, l.timesName(), at, data)
+	_ = ti.files.note(ctx, ti.files.timesName(), at, data)
 }
 
 // loadStretches returns the valid stretches that reach beyond the log's start, ordered by their beginnings. They may overlap.
-func (l *log) loadStretches(ctx context.Context) []stretch {
+func (ti *timeIndex) loadStretches(ctx context.Context) []stretch {
 	data := make([]byte, maxStretches*stretchSize)
-	size, _, _ := l.files.read(ctx, l.timesName(), 0, data) // what can't be read has no valid checksum
-	list := []stretch{l.newest.stretch}
+	size, _, _ := ti.files.read(ctx, ti.files.timesName(), 0, data) // what can't be read has no valid checksum
+	list := []stretch{ti.newest.stretch}
 	for entry := range slices.Chunk(data[:size], stretchSize) {
 		var f [5]uint64
-		if decodeRecord(entry, timesMagic, f[:]) && f[0] == l.state.salt {
+		if decodeRecord(entry, timesMagic, f[:]) && f[0] == ti.head.salt {
 			list = append(list, stretch{f[1], topic.Position{Epoch: f[2], Offset: f[3]}, int64(f[4])})
 		}
 	}
 	epochEnds := map[uint64]topic.Position{}
 	list = slices.DeleteFunc(list, func(s stretch) bool {
-		if s.end.Offset <= max(s.from, l.start().end.Offset) {
+		if s.end.Offset <= max(s.from, ti.head.readableStart().end.Offset) {
 			return true
 		}
 		end, isKnown := epochEnds[s.end.Epoch]
 		if !isKnown {
-			end = l.reachOf(ctx, s.end.Epoch)
+			end = ti.frames.reachOf(ctx, s.end.Epoch)
 			epochEnds[s.end.Epoch] = end
 		}
 		return end.Epoch != s.end.Epoch || end.Offset < s.end.Offset
 	})
 	slices.SortStableFunc(list, func(a, b stretch) int { return cmp.Compare(a.from, b.from) })
 	return list
-}
-
-// reachOf returns the end of the last intact batch up to an epoch, or zero if that can't be found.
-func (l *log) reachOf(ctx context.Context, epoch uint64) topic.Position {
-	if epoch >= l.tail.end.Epoch {
-		return l.tail.end
-	}
-	b, _ := l.searchEnd(ctx, func(p topic.Position) bool { return p.Epoch > epoch })
-	return b.before.end
 }
 
 // joinStretches shortens an ordered list to a length, by joining the neighbours that have the fewest events together.
@@ -151,46 +152,44 @@ func joinStretches(list []stretch, length int) []stretch {
 	return list
 }
 
-// SkipOlder implements [Log].
-func (l *log) SkipOlder(ctx context.Context, from uint64, ms int64) (next, peak uint64, _ error) {
+// skipOlder passes over the stretches that are older than a time, and then reads at most one.
+func (ti *timeIndex) skipOlder(ctx context.Context, from uint64, ms int64) (next, peak uint64, err error) {
 	next = from
-	err := l.change(ctx, func() (err error) {
-		start, uncoveredTo, highest := l.start().end.Offset, l.tail.end.Offset, int64(logpb.NoTime)
-		if !l.state.hasRecords || from < start {
-			return nil
+	start, uncoveredTo, highest := ti.head.readableStart().end.Offset, ti.frames.tail.end.Offset, int64(logpb.NoTime)
+	if !ti.head.hasRecords || from < start {
+		return from, 0, nil
+	}
+	// Without the upgrade, an idle log from an older release would be read again each time.
+	if _, err := ti.head.tryUpgrade(ctx); err != nil {
+		return from, 0, err
+	}
+	for _, s := range ti.loadStretches(ctx) {
+		if s.from >= start && s.latest > highest {
+			peak, highest = s.from, s.latest
 		}
-		if _, err := l.tryUpgrade(ctx); err != nil { // or an idle log from an older release would be read again each time
-			return err
+		switch {
+		case s.end.Offset <= next:
+		case s.from <= next && s.latest < ms:
+			next = s.end.Offset
+		default:
+			uncoveredTo = min(uncoveredTo, s.from)
 		}
-		for _, s := range l.loadStretches(ctx) {
-			if s.from >= start && s.latest > highest {
-				peak, highest = s.from, s.latest
-			}
-			switch {
-			case s.end.Offset <= next:
-			case s.from <= next && s.latest < ms:
-				next = s.end.Offset
-			default:
-				uncoveredTo = min(uncoveredTo, s.from)
-			}
-		}
-		if next < l.tail.end.Offset {
-			next, err = l.scanOlder(ctx, next, uncoveredTo, ms)
-		}
-		return err
-	})
+	}
+	if next < ti.frames.tail.end.Offset {
+		next, err = ti.scanOlder(ctx, next, uncoveredTo, ms)
+	}
 	return next, peak, err
 }
 
 // scanOlder reads at most one stretch, and returns the offset up to which the batches are older than a time. It stops at damage,
 // which the caller's read then reports. No stretch covers the events up to uncoveredTo, so it saves what it learns about those.
-func (l *log) scanOlder(ctx context.Context, from, uncoveredTo uint64, ms int64) (uint64, error) {
-	pos, err := l.locate(ctx, from)
+func (ti *timeIndex) scanOlder(ctx context.Context, from, uncoveredTo uint64, ms int64) (uint64, error) {
+	pos, err := ti.frames.locate(ctx, from)
 	scanned := stretchAfter(topic.Position{Offset: from})
 	isNew := from < uncoveredTo
-	for err == nil && scanned.weight < l.store.checkpointBytes && (!isNew || scanned.end.Offset < uncoveredTo) {
+	for err == nil && scanned.weight < ti.options.checkpointBytes && (!isNew || scanned.end.Offset < uncoveredTo) {
 		var batches []*logpb.Batch
-		batches, pos, err = l.read(ctx, pos, int(min(l.store.checkpointBytes/4, storage.MaxBytes)))
+		batches, pos, err = ti.frames.read(ctx, pos, int(min(ti.options.checkpointBytes/4, storage.MaxBytes)))
 		if len(batches) == 0 {
 			return scanned.end.Offset, err
 		}
@@ -203,8 +202,8 @@ func (l *log) scanOlder(ctx context.Context, from, uncoveredTo uint64, ms int64)
 		}
 	}
 	// A small rest at the end of the log is cheap to read again.
-	if err == nil && isNew && scanned.end.Offset < l.tail.end.Offset {
-		l.saveStretch(ctx, scanned.stretch)
+	if err == nil && isNew && scanned.end.Offset < ti.frames.tail.end.Offset {
+		ti.saveStretch(ctx, scanned.stretch)
 	}
 	return scanned.end.Offset, err
 }

@@ -64,7 +64,7 @@ func (l *timedLog) add(ms int64) {
 // expectSeek returns the number of bytes that the search has read.
 func (l *timedLog) expectSeek(ms int64) int {
 	l.t.Helper()
-	at, before := l.start().end.Offset, l.disk.read
+	at, before := l.head.readableStart().end.Offset, l.disk.read
 	want := at + uint64(slices.IndexFunc(append(slices.Clone(l.times[at:]), ms), func(t int64) bool { return t >= ms }))
 	for {
 		next, _, err := l.SkipOlder(l.t.Context(), at, ms)
@@ -90,7 +90,7 @@ func TestSearchByTimeSurvivesEveryChangeOfTheLog(t *testing.T) {
 	for seed := range uint64(20) {
 		l, r := newTimedLog(t), rand.New(rand.NewPCG(seed, 0))
 		for step := range int64(400) {
-			start := l.start().end.Offset
+			start := l.head.readableStart().end.Offset
 			some := start + r.Uint64N(uint64(len(l.times))-start+1)
 			switch r.IntN(40) {
 			case 0: // later events at the same offsets have higher times than the file says
@@ -102,7 +102,7 @@ func TestSearchByTimeSurvivesEveryChangeOfTheLog(t *testing.T) {
 			case 2:
 				l.reopen()
 			case 3:
-				if f := l.disk.files[l.timesName()]; f != nil {
+				if f := l.disk.files[l.files.timesName()]; f != nil {
 					f.visible[r.IntN(len(f.visible))] ^= 1
 				}
 			default:
@@ -130,14 +130,14 @@ func TestSearchByTimeReadsLittle(t *testing.T) {
 				t.Errorf("%s, the search for %d reads %d of %d bytes", when, ms, read, l.disk.bytes())
 			}
 		}
-		if size := len(l.disk.files[l.timesName()].visible); size > maxStretches*stretchSize {
+		if size := len(l.disk.files[l.files.timesName()].visible); size > maxStretches*stretchSize {
 			t.Errorf("%s, the file has %d bytes", when, size)
 		}
 	}
 	l.reopen()
-	l.store.checkpointBytes = 64 << 10 // real stretches are much larger than their file too
+	l.options.checkpointBytes = 64 << 10 // real stretches are much larger than their file too
 	expectLittle("after a restart")
-	delete(l.disk.files, l.timesName())
+	delete(l.disk.files, l.files.timesName())
 	l.expectSeek(2 * count)
 	expectLittle("once an old log has been searched")
 }
@@ -146,7 +146,7 @@ func TestLogWithKafkasBatchesHasMagicsOfItsOwn(t *testing.T) {
 	l := newTimedLog(t)
 	for i := range int64(12) {
 		l.add(1000 - i)
-		for _, name := range []string{l.head, l.stateName()} {
+		for _, name := range []string{l.files.headName, l.files.stateName()} {
 			if got := l.disk.files[name].synced[:8]; string(got) != "RVTLOG22" {
 				t.Fatalf("after batch %d, %s begins with %s, want RVTLOG22", i, name, got)
 			}
@@ -166,7 +166,7 @@ func TestLogWithKafkasBatchesHasMagicsOfItsOwn(t *testing.T) {
 			t.Fatalf("the golden log has %v at offset %d: %v", batches, offset, err)
 		}
 	}
-	if got := opened.(*log).loadStretches(t.Context()); len(got) == 0 || got[0].from != 2 || got[0].latest != 998 {
+	if got := opened.(*log).times.loadStretches(t.Context()); len(got) == 0 || got[0].from != 2 || got[0].latest != 998 {
 		t.Errorf("the golden log has the stretches %+v", got)
 	}
 }

@@ -3,8 +3,6 @@ package segments
 import (
 	"context"
 	"errors"
-	"fmt"
-	"slices"
 	"syscall"
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
@@ -13,226 +11,234 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
-func (l *log) searchAfter(ctx context.Context, end topic.Position) (boundary, error) {
-	return l.searchEnd(ctx, func(p topic.Position) bool { return storage.Compare(p, end) > 0 })
+// truncator removes batches from either end of a log. Each change first saves a state that lists what is left over,
+// and only then removes that, so a crash leaves the old bounds or the new ones. It also keeps the gaps, the landmarks
+// and the table of writers within the bounds.
+type truncator struct {
+	options  *options
+	files    *logFiles
+	head     *head
+	segments *segmentList
+	frames   *frameList
+	gaps     *gapList
+	writers  *writers
+	appender *appender
+
+	// allowsLingering means that somebody will call RemoveLingering in time (linger.go).
+	allowsLingering bool
 }
 
-// TruncateEnd implements [storage.Log].
-func (l *log) TruncateEnd(ctx context.Context, end topic.Position) error {
-	return l.change(ctx, func() error {
-		if err := l.sync(ctx); err != nil || storage.Compare(end, l.tail.end) >= 0 {
-			return err
-		}
-		b, err := l.searchAfter(ctx, end)
-		if err != nil {
-			return err
-		}
-		if b.hasGap() && storage.Compare(b.before.end, end) < 0 {
-			return l.damaged(ctx, b.before.pos)
-		}
-		l.beforeTail = b.before
-		return l.cutAt(ctx, b.before)
-	})
-}
-
-// cutAt makes the log end at a synced place.
-func (l *log) cutAt(ctx context.Context, end cursor) error {
-	s, i := &l.state, l.segmentAt(end.pos)
-	if last := l.segments[i].number; last < s.last {
-		s.last, s.high = last, max(s.high, s.last+1)
-	}
-	l.segments, l.tail, l.token = l.segments[:i+1], end, l.store.cache.newToken()
-	s.synced, s.check, s.cut = end.pos, l.beforeTail, true
-	s.safe = min(s.safe, end.end.Offset)
-	l.rewindWriters()
-	l.onNewBounds()
-	if err := l.restoreSegment(ctx, l.active()); err != nil {
+// truncateEnd removes the batches after a position. It fails if a gap hides that place.
+func (tr *truncator) truncateEnd(ctx context.Context, end topic.Position) error {
+	if err := tr.appender.sync(ctx); err != nil || storage.Compare(end, tr.frames.tail.end) >= 0 {
 		return err
 	}
-	return l.commit(ctx)
-}
-
-// Reset implements [storage.Log].
-func (l *log) Reset(ctx context.Context, start topic.Position) error {
-	return l.ResetWith(ctx, start, nil)
-}
-
-// ResetWith implements [Log].
-func (l *log) ResetWith(ctx context.Context, start topic.Position, stamps *logpb.Stamps) error {
-	return l.change(ctx, func() error {
-		if err := l.removeSnapshots(ctx, anySnapshot); err != nil { // they may belong to another history
-			return err
-		}
-		l.writers = writers{limit: l.writers.limit}
-		memo := &logpb.Memo{}
-		if stamps != nil {
-			memo.Stamps = &logpb.Stamps{Batches: stamps.Batches, Since: stamps.Since}
-		}
-		if err := l.writeMemo(ctx, memo); err != nil {
-			return err
-		}
-		if err := l.reset(ctx, start); err != nil {
-			return err
-		}
-		_, err := l.importWriters(ctx, stamps.GetWriters())
+	b, err := tr.frames.searchAfter(ctx, end)
+	if err != nil {
 		return err
-	})
+	}
+	if b.hasGap() && storage.Compare(b.before.end, end) < 0 {
+		return tr.gaps.damaged(ctx, b.before.pos)
+	}
+	return tr.cutAt(ctx, b.before, b.before)
 }
 
-// GiveUpEnd implements [Log].
-func (l *log) GiveUpEnd(ctx context.Context, gap *logpb.Gap, newID topic.ID) error {
-	return l.change(ctx, func() error {
-		l.state.id, l.beforeTail = newID, cursorOf(gap.From)
-		return l.cutAt(ctx, l.beforeTail)
-	})
+// cutAt makes the log end at a synced place. Open will verify the frames from check on.
+func (tr *truncator) cutAt(ctx context.Context, end, check cursor) error {
+	tr.segments.keepUpTo(end.pos)
+	tr.frames.moveTail(end, check)
+	tr.frames.forgetPlaces()
+	tr.head.cutAt(end, check, tr.segments.active().number)
+	tr.writers.rewind()
+	tr.onNewBounds()
+	if err := tr.segments.restore(ctx, tr.segments.active()); err != nil {
+		return err
+	}
+	return tr.commit(ctx)
 }
 
-// StartFor implements [Log]. A log can only start between two batches, so with batches at 10 to 14 and 15 to 19, the
-// start for the offset 17 is 15.
-func (l *log) StartFor(ctx context.Context, offset uint64) (start topic.Position, _ error) {
-	err := l.use(func() error {
-		for start = l.start().end; offset > start.Offset; {
-			b, err := l.searchOffset(ctx, offset)
-			switch {
-			case err != nil:
-				return err
-			case b.before.end.Offset == offset:
-				start = b.before.end
-			case b.next.offset == offset: // a gap ends here
-				start = topic.Position{Epoch: b.next.epoch, Offset: offset}
-			case b.next.offset < offset:
-				offset = b.next.offset
-			default:
-				offset = b.before.end.Offset
-			}
-		}
+// onNewBounds cuts all that the log knows about places to its bounds.
+func (tr *truncator) onNewBounds() {
+	tr.gaps.cutToBounds()
+	tr.frames.onBoundsMoved()
+	tr.head.cutLandmarks(tr.frames.tail)
+	tr.head.cutLingering(tr.frames.tail)
+}
+
+// restart empties the log, and takes over what another copy knows of the writers before the start. stamps may be nil.
+func (tr *truncator) restart(ctx context.Context, start topic.Position, stamps *logpb.Stamps) error {
+	if err := tr.writers.forget(ctx); err != nil { // they may belong to another history
+		return err
+	}
+	memo := &logpb.Memo{}
+	if stamps != nil {
+		memo.Stamps = &logpb.Stamps{Batches: stamps.Batches, Since: stamps.Since}
+	}
+	if err := tr.head.writeMemo(ctx, memo); err != nil {
+		return err
+	}
+	if err := tr.reset(ctx, start); err != nil {
+		return err
+	}
+	_, err := tr.writers.adopt(ctx, stamps.GetWriters())
+	return err
+}
+
+// giveUpEnd makes the log end at a synced place, under a new id.
+func (tr *truncator) giveUpEnd(ctx context.Context, end cursor, newID topic.ID) error {
+	tr.head.id = newID
+	return tr.cutAt(ctx, end, end)
+}
+
+// reset removes all frames and segments, and makes the log begin at a position.
+func (tr *truncator) reset(ctx context.Context, start topic.Position) error {
+	at := cursor{tr.frames.tail.pos, start}
+	tr.head.resetTo(at)
+	tr.segments.reset()
+	tr.frames.moveTail(at, at)
+	tr.frames.forgetPlaces()
+	tr.onNewBounds()
+	return tr.commit(ctx)
+}
+
+// truncateStart makes the log begin where a batch ends.
+func (tr *truncator) truncateStart(ctx context.Context, start topic.Position) error {
+	if storage.Compare(start, tr.head.readableStart().end) <= 0 {
 		return nil
-	})
-	return start, err
-}
-
-// reset leaves only the head file.
-func (l *log) reset(ctx context.Context, start topic.Position) error {
-	s, at := &l.state, cursor{l.tail.pos, start}
-	s.first, s.last, s.high = 0, 0, max(s.high, s.last+1)
-	s.base, s.start, s.check, s.synced, s.cut = at.pos, at, at, at.pos, true
-	l.segments, l.tail, l.beforeTail, l.token = []segment{l.headSegment()}, at, at, l.store.cache.newToken()
-	s.safe = start.Offset
-	s.landmarks = landmarks{}
-	s.trimmed = cursor{}
-	l.standIn = standIn{}
-	l.onNewBounds()
-	return l.commit(ctx)
-}
-
-// TruncateStart implements [storage.Log].
-func (l *log) TruncateStart(ctx context.Context, start topic.Position) error {
-	return l.change(ctx, func() error {
-		if storage.Compare(start, l.start().end) <= 0 {
-			return nil
-		}
-		at, isExact, err := l.placeOfStart(ctx, start)
-		if err != nil {
-			return err
-		}
-		if isExact && l.mayLinger(at) {
-			return l.noteTrim(ctx, at)
-		}
-		return l.trim(ctx, at, isExact)
-	})
-}
-
-// placeOfStart finds where a batch ends. The place isn't exact if it lies in a gap.
-func (l *log) placeOfStart(ctx context.Context, start topic.Position) (at cursor, isExact bool, _ error) {
-	b, err := l.searchAfter(ctx, start)
-	at = cursor{b.before.pos, start}
-	switch {
-	case err != nil:
-		return at, false, err
-	case b.before.end == start:
-	case !b.hasGap() || start.Offset > b.next.offset:
-		return at, false, fmt.Errorf("no batch ends at %+v", start)
-	case b.next.offset == start.Offset: // otherwise the new start lies amid the damage
-		at.pos = b.next.pos
 	}
-	return at, b.before.end == start, nil
+	at, isExact, err := tr.frames.placeOfStart(ctx, start)
+	if err != nil {
+		return err
+	}
+	if isExact && tr.mayLinger(at) {
+		return tr.noteTrim(ctx, at)
+	}
+	return tr.trim(ctx, at, isExact)
 }
 
 // trim removes the frames before a place from the files, once the table of writers can do without them.
-func (l *log) trim(ctx context.Context, at cursor, isExact bool) error {
-	if err := l.sync(ctx); err != nil {
+func (tr *truncator) trim(ctx context.Context, at cursor, isExact bool) error {
+	if err := tr.appender.sync(ctx); err != nil {
 		return err
 	}
-	if err := l.loadWriters(ctx); err != nil {
+	if err := tr.writers.load(ctx); err != nil {
 		return err
 	}
-	if err := l.saveWriters(ctx, at.end); err != nil {
+	if err := tr.writers.save(ctx, at.end); err != nil {
 		return err
 	}
-	if err := l.removeBefore(ctx, at, isExact); err != nil || l.writers.table == nil {
+	if err := tr.removeBefore(ctx, at, isExact); err != nil {
 		return err
 	}
-	return l.replayRemoved(ctx, l.writers.table)
+	return tr.writers.onTrimmed(ctx)
 }
 
 // removeBefore removes the frames before a synced place, and keeps their last stamps in the memo.
-func (l *log) removeBefore(ctx context.Context, at cursor, isExact bool) error {
-	if err := l.keepStamps(ctx, at); err != nil {
+func (tr *truncator) removeBefore(ctx context.Context, at cursor, isExact bool) error {
+	stamps, err := tr.writers.stampsBefore(ctx, at)
+	if err != nil {
 		return err
 	}
-	if at.end == l.tail.end {
-		return l.reset(ctx, at.end)
-	}
-	if err := l.moveStart(ctx, at, isExact); err != nil {
+	if err := tr.head.writeMemo(ctx, &logpb.Memo{Stamps: stamps, Gaps: tr.gaps.all}); err != nil {
 		return err
 	}
-	return l.freeFirstSegment(ctx)
+	if at.end == tr.frames.tail.end {
+		return tr.reset(ctx, at.end)
+	}
+	if err := tr.moveStart(ctx, at, isExact); err != nil {
+		return err
+	}
+	return tr.freeFirstSegment(ctx)
 }
 
 // moveStart makes the log begin at a synced place, and deletes the segments before it.
-func (l *log) moveStart(ctx context.Context, at cursor, isExact bool) error {
-	l.state.isStartExact = isExact
-	l.segments = slices.Delete(l.segments, 0, l.segmentAt(at.pos))
-	l.state.start, l.state.first = at, l.segments[0].number
-	l.onNewBounds()
-	return l.commit(ctx)
+func (tr *truncator) moveStart(ctx context.Context, at cursor, isExact bool) error {
+	tr.segments.keepFrom(at.pos)
+	tr.head.startAt(at, isExact, tr.segments.all[0].number)
+	tr.onNewBounds()
+	return tr.commit(ctx)
 }
 
 // freeFirstSegment gives back the disk space of the frames before the start. It punches a hole, which works even on a full
 // disk. But not every file system has holes, so it also copies a log that has become small. If 60 MiB of the first segment
 // are removed and 2 MiB are left, it copies those to a new segment, and deletes the old one. With 20 MiB removed and 40
 // left, it only punches the hole.
-func (l *log) freeFirstSegment(ctx context.Context) error {
-	first, live := &l.segments[0], l.liveBytes()
-	removed := l.state.start.pos - first.from.pos
-	l.files.punch(ctx, first.name, first.skip, removed)
-	if removed <= live+l.store.slackBytes || live > l.store.segmentBytes || len(l.gaps) > 0 || !l.room.Spare(int(live)) {
+func (tr *truncator) freeFirstSegment(ctx context.Context) error {
+	first, live := &tr.segments.all[0], tr.frames.liveBytes()
+	removed := tr.head.start.pos - first.from.pos
+	tr.files.punch(ctx, first.name, first.skip, removed)
+	isWorthCopying := removed > live+tr.options.slackBytes && live <= tr.options.segmentBytes
+	if !isWorthCopying || len(tr.gaps.all) > 0 || !tr.files.room.Spare(int(live)) {
 		return nil
 	}
-	defer l.room.Done(int(live))
-	return l.compact(ctx)
+	defer tr.files.room.Done(int(live))
+	return tr.compact(ctx)
 }
 
 // compact copies the whole log into one new segment. It is for a log that is smaller than what its first segment has
 // before the start, so it frees more than it writes, and never copies more than a segment.
-func (l *log) compact(ctx context.Context) error {
-	s := &l.state
+func (tr *truncator) compact(ctx context.Context) error {
+	s := &tr.head.state
 	s.high = s.last + 1 // so that the next Open removes half a copy
-	if err := l.save(ctx); err != nil {
+	if err := tr.head.save(ctx); err != nil {
 		return err
 	}
-	next, err := l.createSegment(ctx, s.start)
+	next, err := tr.segments.create(ctx, s.start)
 	if err == nil {
-		err = l.copyFrames(ctx, s.start.pos, &next)
+		err = tr.frames.copyTo(ctx, s.start.pos, &next)
 	}
-	if filesystem.IsNoSpace(err) || errors.Is(err, syscall.EIO) { // the log works as it is, and the next TruncateStart tries again
-		return l.tidy(ctx)
-	} else if err != nil {
+	if filesystem.IsNoSpace(err) || errors.Is(err, syscall.EIO) {
+		return tr.tidy(ctx) // the log works as it is, and the next TruncateStart tries again
+	}
+	if err != nil {
 		return err
 	}
-	if err := l.files.Sync(ctx, next.name); err != nil {
+	if err := tr.files.Sync(ctx, next.name); err != nil {
 		return err
 	}
-	l.segments, s.first, s.last = []segment{next}, s.high, s.high
-	return l.commit(ctx)
+	tr.segments.keepOnly(next)
+	s.first = next.number
+	s.endWith(next.number)
+	return tr.commit(ctx)
+}
+
+// commit saves a state that has lost segments or the end of one, and then removes those.
+func (tr *truncator) commit(ctx context.Context) error {
+	if err := tr.head.save(ctx); err != nil {
+		return err
+	}
+	return tr.tidy(ctx)
+}
+
+// tidy removes what the saved state says is left over.
+func (tr *truncator) tidy(ctx context.Context) error {
+	s := &tr.head.state
+	if !s.cut && s.low == s.first && s.high == s.last {
+		return nil
+	}
+	if s.low == 0 && s.first > 0 {
+		if err := tr.files.Truncate(ctx, tr.files.headName, headSize); err != nil {
+			return err
+		}
+		if err := tr.files.Sync(ctx, tr.files.headName); err != nil {
+			return err
+		}
+	}
+	if err := tr.files.removeSegments(ctx, s.low, s.first); err != nil {
+		return err
+	}
+	if err := tr.files.removeSegments(ctx, max(s.low, s.last+1), s.high+1); err != nil {
+		return err
+	}
+	if s.cut {
+		last := tr.segments.active()
+		if err := tr.files.Truncate(ctx, last.name, last.offsetOf(s.synced)); err != nil {
+			return err
+		}
+		if err := tr.files.Sync(ctx, last.name); err != nil {
+			return err
+		}
+	}
+	s.onTidied()
+	return tr.head.save(ctx)
 }

@@ -19,51 +19,52 @@ const (
 	maxUndecidedSize    = 128 << 10
 )
 
-func (l *log) undecidedName() string { return l.prefix + undecidedSuffix }
-
-// SaveUndecided implements [Log].
-func (l *log) SaveUndecided(ctx context.Context, table []byte) error {
-	return l.use(func() error {
-		if l.room.Full() {
-			return nil
-		}
-		end, sum := l.tail.end, crc32.Checksum(table, castagnoli)
-		data := encodeRecord(undecidedMagic, l.state.salt, end.Epoch, end.Offset, uint64(len(table)), uint64(sum))
-		_, err := l.files.size(ctx, l.undecidedName())
-		if errors.Is(err, fs.ErrNotExist) {
-			err = l.files.Create(ctx, l.undecidedName())
-		}
-		if err == nil {
-			_ = l.files.note(ctx, l.undecidedName(), 0, append(data, table...)) // a failure only makes more of the log unknown
-		}
-		return nil
-	})
+// undecidedFile keeps nothing in memory, because the replica has the table.
+type undecidedFile struct {
+	files    *logFiles
+	state    *state
+	segments *segmentList
+	frames   *frameList
 }
 
-// LoadUndecided implements [Log].
-func (l *log) LoadUndecided(ctx context.Context) (table []byte, end uint64) {
-	_ = l.use(func() error { // a closed log has no table
-		if l.tail.end.Offset == 0 {
-			return nil
-		}
-		size, _ := l.files.size(ctx, l.undecidedName()) // it is 0 if the file is missing
-		if size < int64(undecidedHeaderSize) {
-			return nil
-		}
-		defer l.files.closeIdle(ctx, l.active().name)
-		data := make([]byte, min(size, maxUndecidedSize))
-		_, _, _ = l.files.read(ctx, l.undecidedName(), 0, data) // what can't be read has no valid checksum
-		var f [undecidedFields]uint64
-		body := data[undecidedHeaderSize:]
-		if !decodeRecord(data, undecidedMagic, f[:]) || f[0] != l.state.salt || f[3] > uint64(len(body)) {
-			return nil
-		}
-		at, body := topic.Position{Epoch: f[1], Offset: f[2]}, body[:f[3]]
-		reach := l.reachOf(ctx, at.Epoch)
-		if uint64(crc32.Checksum(body, castagnoli)) == f[4] && reach.Epoch == at.Epoch && reach.Offset >= at.Offset {
-			table, end = body, at.Offset
-		}
-		return nil
-	})
-	return table, end
+// save stores a table that describes the log up to its tail.
+func (uf *undecidedFile) save(ctx context.Context, table []byte) {
+	if uf.files.room.Full() {
+		return
+	}
+	end, sum := uf.frames.tail.end, crc32.Checksum(table, castagnoli)
+	data := encodeRecord(undecidedMagic, uf.state.salt, end.Epoch, end.Offset, uint64(len(table)), uint64(sum))
+	_, err := uf.files.size(ctx, uf.files.undecidedName())
+	if errors.Is(err, fs.ErrNotExist) {
+		err = uf.files.Create(ctx, uf.files.undecidedName())
+	}
+	if err == nil {
+		// A failure only makes more of the log unknown.
+		_ = uf.files.note(ctx, uf.files.undecidedName(), 0, append(data, table...))
+	}
+}
+
+// load returns nil if there is no table that fits the log.
+func (uf *undecidedFile) load(ctx context.Context) (table []byte, end uint64) {
+	if uf.frames.tail.end.Offset == 0 {
+		return nil, 0
+	}
+	size, _ := uf.files.size(ctx, uf.files.undecidedName()) // it is 0 if the file is missing
+	if size < int64(undecidedHeaderSize) {
+		return nil, 0
+	}
+	defer uf.files.closeIdle(ctx, uf.segments.active().name)
+	data := make([]byte, min(size, maxUndecidedSize))
+	_, _, _ = uf.files.read(ctx, uf.files.undecidedName(), 0, data) // what can't be read has no valid checksum
+	var f [undecidedFields]uint64
+	body := data[undecidedHeaderSize:]
+	if !decodeRecord(data, undecidedMagic, f[:]) || f[0] != uf.state.salt || f[3] > uint64(len(body)) {
+		return nil, 0
+	}
+	at, body := topic.Position{Epoch: f[1], Offset: f[2]}, body[:f[3]]
+	reach := uf.frames.reachOf(ctx, at.Epoch)
+	if uint64(crc32.Checksum(body, castagnoli)) == f[4] && reach.Epoch == at.Epoch && reach.Offset >= at.Offset {
+		return body, at.Offset
+	}
+	return nil, 0
 }

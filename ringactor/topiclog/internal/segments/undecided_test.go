@@ -42,14 +42,14 @@ func TestUndecidedTableHoldsOnlyWhileTheLogHasItsEnd(t *testing.T) {
 func TestDamagedUndecidedTableIsIgnored(t *testing.T) {
 	for at := range undecidedHeaderSize + len("table") {
 		l := savedUndecided(t)
-		l.disk.files[l.undecidedName()].visible[at] ^= 4
+		l.disk.files[l.files.undecidedName()].visible[at] ^= 4
 		l.expectUndecided("", 0)
 	}
 }
 
 func TestUndecidedTableIsTheGoldenOne(t *testing.T) {
 	l := savedUndecided(t)
-	got := l.disk.files[l.undecidedName()].visible
+	got := l.disk.files[l.files.undecidedName()].visible
 	golden, err := os.ReadFile("testdata/RVTTXN01")
 	must(t, err)
 	if !bytes.Equal(got, golden) {

@@ -21,6 +21,11 @@ const (
 // writers keeps a log's table of writers in step with its frames. The table is loaded when it is first needed, so
 // neither a start nor an election reads anything for it.
 type writers struct {
+	options *options
+	files   *logFiles
+	head    *head
+	frames  *frameList
+
 	// limit is zero until KeepWriters. A log that an app's own storage wraps keeps no table.
 	limit writertable.Count
 	// table describes the log up to its tail, unless it is nil.
@@ -45,46 +50,39 @@ func stampOf(b *logpb.Batch) writertable.Stamp {
 	return writertable.Stamp{Sequence: b.Sequence, At: b.Begin(), Events: b.Count}
 }
 
-// KeepWriters implements [Log].
-func (l *log) KeepWriters(limit writertable.Count) {
-	l.writers.limit = limit
-	if t := l.writers.table; t != nil {
-		t.SetLimit(limit)
+func (ws *writers) setLimit(limit writertable.Count) {
+	ws.limit = limit
+	if ws.table != nil {
+		ws.table.SetLimit(limit)
 	}
 }
 
-// LoadWriters implements [Log].
-func (l *log) LoadWriters(ctx context.Context) error {
-	return l.use(func() error { return l.loadWriters(ctx) })
-}
-
-func (l *log) loadWriters(ctx context.Context) error {
-	ws := &l.writers
+// load does nothing if the table is loaded, or isn't kept.
+func (ws *writers) load(ctx context.Context) error {
 	if ws.table != nil || ws.limit == (writertable.Count{}) {
 		return nil
 	}
-	t, err := l.readSnapshots(ctx)
+	t, err := ws.readSnapshots(ctx)
 	if err != nil {
 		return err
 	}
 	if t == nil {
 		t = writertable.New()
-		if ws.damage == nil && l.liveBytes() > firstReplay {
-			t.SkipTo(l.tail.end)
+		if ws.damage == nil && ws.frames.liveBytes() > firstReplay {
+			t.SkipTo(ws.frames.tail.end)
 		}
 	}
-	if err := l.replay(ctx, t); err != nil {
+	if err := ws.replay(ctx, t); err != nil {
 		return err
 	}
 	ws.table = t
 	return nil
 }
 
-// noteWriters adds those of some batches that were stored.
-func (l *log) noteWriters(batches []*logpb.Batch) {
-	ws := &l.writers
+// note adds those of some batches that were stored.
+func (ws *writers) note(batches []*logpb.Batch) {
 	for _, b := range batches {
-		if ws.table == nil || storage.Compare(b.End(), l.tail.end) > 0 {
+		if ws.table == nil || storage.Compare(b.End(), ws.frames.tail.end) > 0 {
 			return
 		}
 		ws.table.Add(b.Writer, stampOf(b), len(b.Events))
@@ -92,38 +90,43 @@ func (l *log) noteWriters(batches []*logpb.Batch) {
 	}
 }
 
-// rewindWriters follows a truncation.
-func (l *log) rewindWriters() {
-	ws := &l.writers
+// rewind follows a truncation.
+func (ws *writers) rewind() {
 	if ws.table == nil {
 		return
 	}
-	ws.table.Rewind(l.tail.end)
-	for i := range ws.files {
-		if storage.Compare(ws.files[i].through, l.tail.end) > 0 {
-			ws.files[i].isWrong = true
+	ws.table.Rewind(ws.frames.tail.end)
+	for i := range ws.pair {
+		if storage.Compare(ws.pair[i].through, ws.frames.tail.end) > 0 {
+			ws.pair[i].isWrong = true
 		}
 	}
 }
 
-// contains reports whether a position certainly belongs to the log's history. before is the last known place up to it.
-func (l *log) contains(ctx context.Context, p topic.Position) (before cursor, ok bool, _ error) {
-	if storage.Compare(p, l.tail.end) >= 0 {
-		return l.tail, p == l.tail.end, nil
+// onTrimmed follows the removal of frames from the log's start.
+func (ws *writers) onTrimmed(ctx context.Context) error {
+	if ws.table == nil {
+		return nil
 	}
-	if storage.Compare(p, l.state.start.end) <= 0 {
-		return l.state.start, p == l.state.start.end, nil
+	return ws.replayRemoved(ctx, ws.table)
+}
+
+// forget gives up the table with its snapshots.
+func (ws *writers) forget(ctx context.Context) error {
+	if err := ws.removeSnapshots(ctx, func(snapshotFile) bool { return true }); err != nil {
+		return err
 	}
-	b, err := l.searchAfter(ctx, p)
-	return b.before, b.before.end == p || b.next.epoch == p.Epoch, err
+	ws.table = nil
+	ws.snapshots = snapshots{}
+	return nil
 }
 
 // rejoin takes back what a table knows of batches that the log has lost, and returns from where to replay.
-func (l *log) rejoin(ctx context.Context, t *writertable.Table) (cursor, error) {
-	start := l.state.start
+func (ws *writers) rejoin(ctx context.Context, t *writertable.Table) (cursor, error) {
+	start := ws.head.start
 	for storage.Compare(t.Through(), start.end) > 0 {
 		epoch := t.Through().Epoch
-		before, ok, err := l.contains(ctx, t.Through())
+		before, ok, err := ws.frames.contains(ctx, t.Through())
 		if ok || err != nil {
 			return before, err
 		}
@@ -136,16 +139,16 @@ func (l *log) rejoin(ctx context.Context, t *writertable.Table) (cursor, error) 
 }
 
 // replay brings a table up to the log's tail. It reads only headers, so a damaged event doesn't cost its stamp.
-func (l *log) replay(ctx context.Context, t *writertable.Table) error {
-	from, err := l.rejoin(ctx, t)
+func (ws *writers) replay(ctx context.Context, t *writertable.Table) error {
+	from, err := ws.rejoin(ctx, t)
 	if err != nil {
 		return err
 	}
-	t.SetLimit(l.writers.limit)
-	if err := l.replayRemoved(ctx, t); err != nil {
+	t.SetLimit(ws.limit)
+	if err := ws.replayRemoved(ctx, t); err != nil {
 		return err
 	}
-	w := l.newWindow(l.tail.pos, minProbe)
+	w := ws.frames.newWindow(ws.frames.tail.pos, minProbe)
 	defer w.close()
 	var cost int64
 	for pos := from.pos; cost < maxReplay; {
@@ -164,18 +167,18 @@ func (l *log) replay(ctx context.Context, t *writertable.Table) error {
 			w.ahead = frameHeaderSize
 		}
 	}
-	t.SkipTo(l.tail.end)
-	l.writers.unsaved += cost
+	t.SkipTo(ws.frames.tail.end)
+	ws.unsaved += cost
 	return nil
 }
 
 // replayRemoved tells a table of the log's start. If the table ends before that, it gets the stamps of the memo.
-func (l *log) replayRemoved(ctx context.Context, t *writertable.Table) error {
-	memo, err := l.readMemo(ctx)
+func (ws *writers) replayRemoved(ctx context.Context, t *writertable.Table) error {
+	memo, err := ws.head.readMemo(ctx)
 	if err != nil {
 		return err
 	}
-	start := l.state.start.end
+	start := ws.head.start.end
 	since := start
 	if memo.Stamps != nil {
 		since = memo.Stamps.Since.Position()
@@ -193,60 +196,31 @@ func (l *log) replayRemoved(ctx context.Context, t *writertable.Table) error {
 	return nil
 }
 
-// Handover implements [Log].
-func (l *log) Handover(ctx context.Context) (*logpb.Stamps, error) {
-	stamps, err := l.Stamps(ctx)
-	if err != nil {
+// export returns the table for a copy with the given end, or nil if that copy may have another history.
+func (ws *writers) export(ctx context.Context, end topic.Position) ([]byte, error) {
+	if err := ws.load(ctx); err != nil || ws.table == nil {
 		return nil, err
 	}
-	table, err := l.ExportWriters(ctx, l.state.start.end)
-	if table == nil {
-		return stamps, err
+	_, ok, err := ws.frames.contains(ctx, end)
+	if err != nil || !ok && end.Epoch != ws.frames.tail.end.Epoch {
+		return nil, err
 	}
-	if stamps == nil {
-		stamps = &logpb.Stamps{Since: logpb.MarkOf(l.state.start.end)}
-	}
-	stamps.Writers = table
-	return stamps, nil
+	return ws.table.Export(end, maxExport)
 }
 
-// ExportWriters implements [Log].
-func (l *log) ExportWriters(ctx context.Context, end topic.Position) (table []byte, _ error) {
-	err := l.use(func() error {
-		if err := l.loadWriters(ctx); err != nil || l.writers.table == nil {
-			return err
-		}
-		_, ok, err := l.contains(ctx, end)
-		if err == nil && (ok || end.Epoch == l.tail.end.Epoch) {
-			table, err = l.writers.table.Export(end, maxExport)
-		}
-		return err
-	})
-	return table, err
-}
-
-// ImportWriters implements [Log].
-func (l *log) ImportWriters(ctx context.Context, table []byte) (fits bool, _ error) {
-	err := l.use(func() (err error) {
-		fits, err = l.importWriters(ctx, table)
-		return err
-	})
-	return fits, err
-}
-
-func (l *log) importWriters(ctx context.Context, table []byte) (fits bool, _ error) {
-	ws := &l.writers
-	if err := l.loadWriters(ctx); err != nil || ws.table == nil {
+// adopt takes over another copy's table if that has missed less, and reports whether it fits the log.
+func (ws *writers) adopt(ctx context.Context, table []byte) (fits bool, _ error) {
+	if err := ws.load(ctx); err != nil || ws.table == nil {
 		return false, err
 	}
 	other, _ := writertable.Decode(table) // a malformed table doesn't fit
 	if other == nil {
 		return false, nil
 	}
-	if _, ok, err := l.contains(ctx, other.Through()); !ok || err != nil {
+	if _, ok, err := ws.frames.contains(ctx, other.Through()); !ok || err != nil {
 		return false, err
 	}
-	if err := l.replay(ctx, other); err != nil {
+	if err := ws.replay(ctx, other); err != nil {
 		return false, err
 	}
 	own, _ := ws.table.Unseen()
@@ -257,9 +231,9 @@ func (l *log) importWriters(ctx context.Context, table []byte) (fits bool, _ err
 	return true, nil
 }
 
-// GiveUpWriters implements [Log].
-func (l *log) GiveUpWriters() {
-	if ws := &l.writers; ws.table != nil {
+// giveUpRepair records that no other copy has a better table.
+func (ws *writers) giveUpRepair() {
+	if ws.table != nil {
 		ws.table.GiveUpRepair()
 		ws.outdate()
 	}

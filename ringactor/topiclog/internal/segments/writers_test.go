@@ -28,7 +28,7 @@ func settle(t testing.TB, l *log) error {
 // appendWriters appends one batch for each of so many writers, whose ids are their offsets.
 func appendWriters(t testing.TB, l *log, count, size int) {
 	for range count {
-		offset := l.tail.end.Offset
+		offset := l.frames.tail.end.Offset
 		must(t, l.Append(t.Context(), []storage.Batch{{Epoch: 1, Offset: offset, Writer: offset, Events: [][]byte{make([]byte, size)}}}))
 	}
 	must(t, errors.Join(l.Sync(t.Context()), settle(t, l)))
@@ -69,13 +69,13 @@ func TestWritersFollowTheLogThroughCrashes(t *testing.T) {
 			if errors.Join(err, settle(t, l)) != nil || d.left != -1 {
 				d.crash()
 				l = openWithWriters(t, s)
-				l.state.memo = extent{}
+				l.head.memo = extent{}
 				epoch++
 			} else if l.writers.table != nil && random.IntN(5) == 0 {
-				delete(d.files, l.snapshotName(step))
+				delete(d.files, l.files.snapshotName(step))
 				l = openWithWriters(t, s)
 			}
-			history = history[:l.tail.end.Offset]
+			history = history[:l.frames.tail.end.Offset]
 			for writer := range (step + 1) * random.Uint64N(2) { // otherwise the next step finds the table unloaded
 				want := writertable.Absent
 				if slices.ContainsFunc(history, func(b storage.Batch) bool { return b.Writer == writer }) {
@@ -97,7 +97,7 @@ func TestWritersOutliveATrimOnAFullDiskAndReachANewCopy(t *testing.T) {
 	l := openWithWriters(t, realSizes(d))
 	appendWriters(t, l, 2*maxWriters, 1)
 	d.isFull = true
-	must(t, l.TruncateStart(t.Context(), l.tail.end))
+	must(t, l.TruncateStart(t.Context(), l.frames.tail.end))
 	d.isFull = false
 	must(t, settle(t, l))
 	stamps, err := openWithWriters(t, realSizes(d)).Handover(t.Context())
@@ -105,7 +105,7 @@ func TestWritersOutliveATrimOnAFullDiskAndReachANewCopy(t *testing.T) {
 
 	other := realSizes(newTestDisk(lost, 0))
 	fresh := openWithWriters(t, other)
-	must(t, errors.Join(fresh.ResetWith(t.Context(), l.tail.end, stamps), settle(t, fresh)))
+	must(t, errors.Join(fresh.ResetWith(t.Context(), l.frames.tail.end, stamps), settle(t, fresh)))
 	expectVerdict(t, openWithWriters(t, other), 0, writertable.Stored)
 }
 
@@ -113,9 +113,9 @@ func TestScrubReplacesDamagedSnapshots(t *testing.T) {
 	d := newTestDisk(lost, 0)
 	l := openWithWriters(t, realSizes(d))
 	appendWriters(t, l, 2*maxWriters, 1)
-	must(t, l.TruncateStart(t.Context(), l.tail.end))
-	d.flip(l.snapshotName(0), 100)
-	d.files[l.snapshotName(1)].unreadable = 100
+	must(t, l.TruncateStart(t.Context(), l.frames.tail.end))
+	d.flip(l.files.snapshotName(0), 100)
+	d.files[l.files.snapshotName(1)].unreadable = 100
 	scrubAll(t, l)
 	must(t, settle(t, l))
 	expectVerdict(t, openWithWriters(t, realSizes(d)), 0, writertable.Stored)
@@ -132,7 +132,7 @@ func TestLoadingWritersReadsLittle(t *testing.T) {
 		for range 6 {
 			appendWriters(t, l, 300, 10_000)
 		}
-		if hasSnapshot := d.files[l.snapshotName(1)] != nil; hasSnapshot == isUpgraded {
+		if hasSnapshot := d.files[l.files.snapshotName(1)] != nil; hasSnapshot == isUpgraded {
 			t.Errorf("the disk has %v", d.names())
 		}
 		l = openWithWriters(t, realSizes(d))
@@ -174,13 +174,13 @@ func FuzzSnapshot(f *testing.F) {
 	whole := newTestDisk(lost, 0)
 	l := openWithWriters(f, whole.storage())
 	appendWriters(f, l, 5, 1)
-	must(f, l.TruncateStart(f.Context(), l.tail.end))
+	must(f, l.TruncateStart(f.Context(), l.frames.tail.end))
 	f.Add(uint64(0), uint8(50), []byte("garbage"))
 	f.Fuzz(func(t *testing.T, file uint64, at uint8, data []byte) {
-		d, name := whole.clone(), l.snapshotName(file)
+		d, name := whole.clone(), l.files.snapshotName(file)
 		d.put(name, change{int(at), data}.apply(d.files[name].visible))
 		opened := openWithWriters(t, d.storage())
-		opened.state.memo = extent{}
+		opened.head.memo = extent{}
 		expectVerdict(t, opened, 3, writertable.Stored)
 	})
 }
@@ -197,8 +197,8 @@ func TestWritersSurviveInRealFiles(t *testing.T) {
 	l := reopen()
 	for range 2 {
 		appendWriters(t, l, 3, 1)
-		must(t, l.TruncateStart(t.Context(), l.tail.end))
-		_ = os.Remove(l.volume.describe(l.snapshotName(0))) // Windows refuses
+		must(t, l.TruncateStart(t.Context(), l.frames.tail.end))
+		_ = os.Remove(l.files.volume.describe(l.files.snapshotName(0))) // Windows refuses
 	}
 	expectVerdict(t, reopen(), 0, writertable.Stored)
 }
@@ -213,7 +213,7 @@ func BenchmarkAppendBesideTheTable(b *testing.B) {
 			l, batches, events := opened.(*log), make([]storage.Batch, 64), [][]byte{make([]byte, 1024)}
 			l.KeepWriters([]writertable.Count{{}, writertable.Max}[i])
 			for b.Loop() {
-				end := l.tail.end.Offset
+				end := l.frames.tail.end.Offset
 				for writer := range uint64(len(batches)) {
 					batches[writer] = storage.Batch{Epoch: 1, Offset: end + writer, Writer: writer, Sequence: end, Events: events}
 				}
