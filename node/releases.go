@@ -6,6 +6,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/node/config"
@@ -43,7 +44,9 @@ func (r *root) releaseOptions() []remote.ConfigOption {
 	if store, ok := r.storage.Store.(logstore.Leveled); ok {
 		r.releases.Fix(store.Level())
 	}
-	return []remote.ConfigOption{remote.WithReleaseCheck(r.releases.Check)}
+	// A node that was away accepts the gossip of a member that it doesn't know only after it has asked for that member's
+	// status, and the gossip has the feature level.
+	return []remote.ConfigOption{remote.WithReleaseCheck(r.releases.Check, &consensus.GetStatus{})}
 }
 
 // fixLevel records that the cluster can't go back below a feature level. It runs in the partition manager, which uses

@@ -41,7 +41,7 @@ type Config struct {
 	transport     transport.Transport
 	reserved      []delivery.ReservedName
 	checkOutdated func(*actors.PeerInfo) error
-	checkRelease  func(*actors.PeerInfo) (bool, error)
+	releases      delivery.ReleaseCheck
 	members       *actors.Members
 	kinds         map[string]*actor.Props
 	serializers   []wire.NamedSerializer
@@ -168,10 +168,10 @@ func WithOutdatedCheck(check func(*actors.PeerInfo) error) ConfigOption {
 
 // WithReleaseCheck sets a function that judges the peers that run an earlier release. An error closes the connection with
 // transport.CodeTooOld and the error's text. Until the function accepts a peer, the two nodes' reserved actors exchange no
-// messages, except for the membership and bootstrap. The function is called for every Hello and every message of such a
-// peer, from several goroutines, and must not block. Send [CheckReleases] when it begins to refuse a peer.
-func WithReleaseCheck(check func(*actors.PeerInfo) (isAccepted bool, refusal error)) ConfigOption {
-	return func(c *Config) { c.checkRelease = check }
+// messages, except for the membership, bootstrap and the harmless types. The function is called for every Hello and every
+// message of such a peer, from several goroutines, and must not block. Send [CheckReleases] when it begins to refuse a peer.
+func WithReleaseCheck(check func(*actors.PeerInfo) (isAccepted bool, refusal error), harmless ...proto.Message) ConfigOption {
+	return func(c *Config) { c.releases = delivery.ReleaseCheck{Check: check, Harmless: harmless} }
 }
 
 // WithMembers restricts the peers that are not in the set, or belong to no cluster: they may send messages only to the actor "bootstrap"

@@ -45,7 +45,7 @@ func newCore(system *actor.ActorSystem, config *Config, blockList *BlockList) (*
 	}
 	shared := delivery.New(delivery.Config{
 		System: system, Env: installed.Env(), Log: log, Metrics: installed.Metrics(), Limits: limits.delivery(), Serializers: config.serializers,
-		Classes: &config.classes, Members: config.members, CheckRelease: config.checkRelease,
+		Classes: &config.classes, Members: config.members, Releases: config.releases,
 		Reserved: append([]delivery.ReservedName{{Name: actors.NameActivator, Types: []proto.Message{&ActorPidRequest{}}}}, config.reserved...),
 	})
 	c.Core = session.New(shared, installed.Metrics(), session.Config{

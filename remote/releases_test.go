@@ -40,7 +40,8 @@ var releaseTargets = []string{actors.RaftName("g"), actors.NameSwim, "app"}
 
 func newReleasePair(t *testing.T) *releasePair {
 	p := &releasePair{world: newWorld(t), targets: map[*worldNode][]*collected{}}
-	p.judge = p.startNode("a:1", 1, 1, WithReleaseCheck(func(*actors.PeerInfo) (bool, error) { return p.isAccepted, p.refusal }))
+	check := func(*actors.PeerInfo) (bool, error) { return p.isAccepted, p.refusal }
+	p.judge = p.startNode("a:1", 1, 1, WithReleaseCheck(check, &wrapperspb.BoolValue{}))
 	p.peer = p.startNode("b:1", 2, 1)
 	p.peer.transport.isOlder = true
 	return p
@@ -48,7 +49,7 @@ func newReleasePair(t *testing.T) *releasePair {
 
 func (p *releasePair) startNode(address string, node, generation uint64, opts ...ConfigOption) *worldNode {
 	for _, name := range releaseTargets[:2] {
-		opts = append(opts, WithReserved(name, &wrapperspb.StringValue{}))
+		opts = append(opts, WithReserved(name, &wrapperspb.StringValue{}, &wrapperspb.BoolValue{}))
 	}
 	n := p.start(address, worldIdentity(node, generation), opts...)
 	for _, name := range releaseTargets {
@@ -76,6 +77,12 @@ func (p *releasePair) reaches(want ...bool) {
 func TestReplicasWaitUntilAnOlderPeerIsAccepted(t *testing.T) {
 	p := newReleasePair(t)
 	p.reaches(false, true, true)
+	p.judge.Root.Send(p.peer.at(releaseTargets[0]), wrapperspb.Bool(true))
+	p.peer.Root.Send(p.judge.at(releaseTargets[0]), wrapperspb.Bool(true))
+	p.runFor(time.Second)
+	if here, there := p.targets[p.judge][0].Take(), p.targets[p.peer][0].Take(); len(here) != 1 || len(there) != 1 {
+		t.Errorf("of the harmless messages, the replicas got %v and %v", here, there)
+	}
 	p.isAccepted = true
 	p.reaches(true, true, true)
 }

@@ -10,7 +10,6 @@ import (
 	"io/fs"
 	"maps"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 
@@ -25,7 +24,7 @@ const tooOldLevel = featurelevel.Floor - 1
 func programsOfLevel(t *testing.T, level uint64) programs {
 	t.Helper()
 	await.Long(t)
-	return releases[slices.IndexFunc(releases, func(r release) bool { return r.level == level })].build(t)
+	return releaseWithLevel(level).build(t)
 }
 
 // startOldCluster starts a cluster with the release of a feature level, and stores all that the release can.

@@ -14,7 +14,7 @@ import (
 func TestUpgradeOfPartsAlone(t *testing.T) {
 	await.Long(t)
 	bin := t.TempDir()
-	goIn(t, releases[len(releases)-1].checkOut(t), "build", "-o", bin+"/", "./node/examples/counter", "./node/examples/members")
+	goIn(t, lastRelease().checkOut(t), "build", "-o", bin+"/", "./node/examples/counter", "./node/examples/members")
 	counts := countChecker(t)
 	for program, works := range map[string]func(*member){
 		"counter": func(m *member) { counts(m) },

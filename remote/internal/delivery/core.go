@@ -35,8 +35,7 @@ type Core struct {
 	Peers      Table
 	notSent    LogLimit
 	refusedIn  LogLimit
-	// checkRelease judges the peers of earlier releases. Nil accepts them all.
-	checkRelease func(*actors.PeerInfo) (bool, error)
+	releases   ReleaseCheck
 	// Manager is the actor "remote", which is spawned after the core was created.
 	Manager *actor.PID
 	Closed  atomic.Bool
@@ -46,7 +45,7 @@ type Core struct {
 	Self atomic.Pointer[actors.PeerInfo]
 }
 
-// Config holds what New needs. All fields but Serializers, Reserved, Members and CheckRelease are required.
+// Config holds what New needs. All fields but Serializers, Reserved, Members and Releases are required.
 type Config struct {
 	System      *actor.ActorSystem
 	Env         actors.Env
@@ -57,8 +56,7 @@ type Config struct {
 	Classes     *Classes
 	Reserved    []ReservedName
 	Members     *actors.Members
-	// CheckRelease is the function of remote.WithReleaseCheck.
-	CheckRelease func(*actors.PeerInfo) (bool, error)
+	Releases    ReleaseCheck
 }
 
 // Limits bound what is kept for the peers. All must be above 0.
@@ -82,7 +80,7 @@ func New(cfg Config) *Core {
 	c := &Core{
 		system: cfg.System, local: actor.NewRootContext(cfg.System, nil), Env: cfg.Env, Log: cfg.Log, metrics: newMetrics(cfg.Metrics), limits: cfg.Limits,
 		codec: wire.Codec{Serializers: cfg.Serializers}, classes: cfg.Classes, reserved: newReservedTable(cfg.Reserved), members: cfg.Members,
-		checkRelease: cfg.CheckRelease,
+		releases: cfg.Releases,
 	}
 	c.requestIDs.rand = c.Env.Rand("remote/requests")
 	c.Peers.core = c

@@ -209,7 +209,7 @@ func (in *Inbox) deliver(target *inTarget, sender *actor.PID, kind *wire.Message
 			return
 		}
 	}
-	if in.core.withholds(in.from, id) {
+	if in.core.withholds(in.from, id, kind.Name) {
 		in.core.metrics.refusedFrames.Add(1) // no warning, because a peer is accepted within moments or refused aloud
 		in.answerDead(target, sender)
 		return

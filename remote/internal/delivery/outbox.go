@@ -278,7 +278,7 @@ func (d *outboxReader) encode(dst []byte, it *wire.Item) []byte {
 		p.deadLetter(d.outbox.class, it, dropNoCluster)
 		return dst
 	}
-	if wire.Frame_Kind(it.Kind) == wire.Frame_MESSAGE && p.core.withholds(p.Session.Info.Load(), it.Target.Id) {
+	if p.withholdsItem(it) {
 		p.deadLetter(d.outbox.class, it, DropUnreachable)
 		return dst
 	}
