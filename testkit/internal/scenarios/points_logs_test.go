@@ -69,6 +69,7 @@ func (w *savedTopics) write(name string, count, size int) {
 func (w *savedTopics) logOf(name string) *points.Log {
 	if r, err := points.Open(context.Background(), w.first.Bucket, w.first.newest()); err == nil {
 		if i := slices.IndexFunc(r.Logs, func(l *points.Log) bool { return l.Topic == name }); i >= 0 {
+			w.Require("points: one with logs has the newest format", r.HasManyRecords, "topic %s", name)
 			return r.Logs[i]
 		}
 	}
