@@ -16,7 +16,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hupe1980/rivven-cluster/testkit/await"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 )
 
 // TestGoDoc checks that users find the API with go doc, which doesn't follow aliases.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hupe1980/rivven-cluster/testkit/await"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 )
 
 // newerProtoactor lists the changes of protoactor-go since our pinned version that affect what we use.

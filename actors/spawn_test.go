@@ -8,7 +8,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 )
 
 // raceInSpawn spawns actors with a fixed id, and sends each a message before protoactor has registered the handlers of its mailbox. It returns how many senders panicked and how many

@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/node/cli"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/recovery"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // Five nodes are restored, and one of them is reset late. Then they are recovered.

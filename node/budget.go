@@ -12,8 +12,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/disk/room"
 	"github.com/hupe1980/rivven-cluster/internal/status/logstatus"
 	"github.com/hupe1980/rivven-cluster/node/client"
-	"github.com/hupe1980/rivven-cluster/node/internal/logwatch"
-	"github.com/hupe1980/rivven-cluster/node/internal/raftwiring"
+	"github.com/hupe1980/rivven-cluster/node/internal/health/logwatch"
+	"github.com/hupe1980/rivven-cluster/node/internal/start/raftwiring"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 )
 

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/node/client"
-	"github.com/hupe1980/rivven-cluster/node/enroll"
-	"github.com/hupe1980/rivven-cluster/node/internal/expiry"
+	"github.com/hupe1980/rivven-cluster/node/internal/api/enroll"
+	"github.com/hupe1980/rivven-cluster/node/internal/health/expiry"
 	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
 )

@@ -3,7 +3,7 @@ package node
 import (
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/node/internal/spool"
-	"github.com/hupe1980/rivven-cluster/node/internal/wiring"
+	"github.com/hupe1980/rivven-cluster/node/internal/start/wiring"
 )
 
 // spoolDiagnostics puts a queue in front of the logs and the traces, because they may block.

@@ -15,8 +15,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/remote"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // When a node shuts down, an app's own Raft groups get other leaders and stop. An actor on another node that watches a replica is

@@ -9,8 +9,8 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/node"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // The node never joins, because its peers don't run.

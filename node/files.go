@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/node/internal/capacity"
-	"github.com/hupe1980/rivven-cluster/node/internal/datadir"
-	"github.com/hupe1980/rivven-cluster/node/internal/statewiring"
+	"github.com/hupe1980/rivven-cluster/node/internal/start/capacity"
+	"github.com/hupe1980/rivven-cluster/node/internal/start/datadir"
+	"github.com/hupe1980/rivven-cluster/node/internal/start/statewiring"
 	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )

@@ -13,11 +13,11 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
-	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
-	"github.com/hupe1980/rivven-cluster/internal/status/vitals"
-	"github.com/hupe1980/rivven-cluster/node/admin"
+	"github.com/hupe1980/rivven-cluster/internal/messages/nodeview"
+	"github.com/hupe1980/rivven-cluster/internal/messages/vitals"
 	"github.com/hupe1980/rivven-cluster/node/client"
-	"github.com/hupe1980/rivven-cluster/node/internal/survey"
+	"github.com/hupe1980/rivven-cluster/node/internal/api/admin"
+	"github.com/hupe1980/rivven-cluster/node/internal/health/survey"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )
 

@@ -15,12 +15,12 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/web/incoming"
 	"github.com/hupe1980/rivven-cluster/internal/web/loopback"
-	"github.com/hupe1980/rivven-cluster/node/access"
-	"github.com/hupe1980/rivven-cluster/node/admin"
 	"github.com/hupe1980/rivven-cluster/node/config"
-	"github.com/hupe1980/rivven-cluster/node/events"
-	"github.com/hupe1980/rivven-cluster/node/internal/devhost"
-	"github.com/hupe1980/rivven-cluster/node/internal/localuser"
+	"github.com/hupe1980/rivven-cluster/node/internal/access"
+	"github.com/hupe1980/rivven-cluster/node/internal/access/localuser"
+	"github.com/hupe1980/rivven-cluster/node/internal/api/admin"
+	"github.com/hupe1980/rivven-cluster/node/internal/health/events"
+	"github.com/hupe1980/rivven-cluster/node/internal/start/devhost"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
 )
 

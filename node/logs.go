@@ -3,7 +3,7 @@ package node
 import (
 	"errors"
 
-	"github.com/hupe1980/rivven-cluster/node/internal/statewiring"
+	"github.com/hupe1980/rivven-cluster/node/internal/start/statewiring"
 )
 
 // addLogs declares the topics of the setting logs.topics.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/node/client"
-	"github.com/hupe1980/rivven-cluster/node/events"
-	"github.com/hupe1980/rivven-cluster/node/internal/expiry"
+	"github.com/hupe1980/rivven-cluster/node/internal/health/events"
+	"github.com/hupe1980/rivven-cluster/node/internal/health/expiry"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
 )
 

@@ -13,10 +13,10 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func writeCertificate(t testing.TB, dir string, ca *certs.CA, certificate *tls.Certificate) {

@@ -10,8 +10,8 @@ import (
 
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/node/raftnode"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // The simulations of package raftnode replace the code that opens the data directory, so this test uses real files.

@@ -17,7 +17,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/process/crashes"
 	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/node/internal/backup"
-	"github.com/hupe1980/rivven-cluster/node/internal/statewiring"
+	"github.com/hupe1980/rivven-cluster/node/internal/start/statewiring"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"

@@ -19,11 +19,11 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/raftnode"
 	"github.com/hupe1980/rivven-cluster/node/swimnode"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func quietSystem() *actor.ActorSystem {

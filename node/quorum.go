@@ -11,7 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
-	"github.com/hupe1980/rivven-cluster/node/internal/survey"
+	"github.com/hupe1980/rivven-cluster/node/internal/health/survey"
 )
 
 // lostQuorum describes a lost quorum of the node's group and the missing voters. It returns "" if enough voters are up, or if that is

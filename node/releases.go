@@ -10,7 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/node/config"
-	"github.com/hupe1980/rivven-cluster/node/internal/releases"
+	"github.com/hupe1980/rivven-cluster/node/internal/start/releases"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/remote"
 )

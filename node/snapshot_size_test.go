@@ -14,9 +14,9 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/raftnode"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // largeCounter has a state of 4 MiB, and counts its snapshots.

@@ -9,7 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
-	"github.com/hupe1980/rivven-cluster/node/internal/raftwiring"
+	"github.com/hupe1980/rivven-cluster/node/internal/start/raftwiring"
 )
 
 // components says which parts of a node run. A complete node has all three.

@@ -6,8 +6,8 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/node/internal/checkup"
-	"github.com/hupe1980/rivven-cluster/node/internal/survey"
+	"github.com/hupe1980/rivven-cluster/node/internal/health/checkup"
+	"github.com/hupe1980/rivven-cluster/node/internal/health/survey"
 )
 
 // GetDiagnosis asks the root actor ([actors.NameNode]) what is wrong with the cluster, also on a

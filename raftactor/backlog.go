@@ -6,7 +6,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/hupe1980/rivven-cluster/raftactor/outbox"
+	"github.com/hupe1980/rivven-cluster/raftactor/internal/outbox"
 )
 
 // Raft makes a leader wait for the logs of its followers, but not for their state machines. A follower

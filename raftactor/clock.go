@@ -5,7 +5,7 @@ import (
 
 	"go.etcd.io/raft/v3"
 
-	"github.com/hupe1980/rivven-cluster/raftactor/elections"
+	"github.com/hupe1980/rivven-cluster/raftactor/internal/elections"
 )
 
 // raftClock calls RawNode's Tick.

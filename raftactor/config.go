@@ -10,9 +10,9 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/raftactor/internal/outbox"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/members"
-	"github.com/hupe1980/rivven-cluster/raftactor/outbox"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
 )
 

@@ -5,7 +5,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/internal/process/handover"
+	"github.com/hupe1980/rivven-cluster/internal/messages/handover"
 )
 
 const removedProblem = "this node was removed from its group: to join again, start it with an empty data directory"

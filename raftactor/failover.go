@@ -13,7 +13,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/raftactor/elections"
+	"github.com/hupe1980/rivven-cluster/raftactor/internal/elections"
 	"github.com/hupe1980/rivven-cluster/raftactor/ticker"
 )
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 )
 
 // patient has the default times, with which an election timeout takes 1 to 2 s.

@@ -11,12 +11,12 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
-	"github.com/hupe1980/rivven-cluster/internal/process/handover"
-	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
+	"github.com/hupe1980/rivven-cluster/internal/messages/handover"
+	"github.com/hupe1980/rivven-cluster/internal/messages/nodeview"
+	"github.com/hupe1980/rivven-cluster/internal/messages/wiping"
 	"github.com/hupe1980/rivven-cluster/raftactor/applier"
+	"github.com/hupe1980/rivven-cluster/raftactor/internal/outbox"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
-	"github.com/hupe1980/rivven-cluster/raftactor/outbox"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
 	"github.com/hupe1980/rivven-cluster/raftactor/ticker"
 )

@@ -5,7 +5,7 @@ import (
 	"go.etcd.io/raft/v3"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/internal/process/handover"
+	"github.com/hupe1980/rivven-cluster/internal/messages/handover"
 )
 
 // leadership transfers this replica's leadership to another voter.

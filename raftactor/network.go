@@ -8,8 +8,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/raftactor/outbox"
-	"github.com/hupe1980/rivven-cluster/raftactor/peers"
+	"github.com/hupe1980/rivven-cluster/raftactor/internal/outbox"
+	"github.com/hupe1980/rivven-cluster/raftactor/internal/peers"
 	"github.com/hupe1980/rivven-cluster/raftactor/ticker"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
 )

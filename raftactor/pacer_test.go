@@ -9,8 +9,8 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // slowApply is a hundred times what a commit takes.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/raftactor/peers"
+	"github.com/hupe1980/rivven-cluster/raftactor/internal/peers"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/raftactor/applier"
 	"github.com/hupe1980/rivven-cluster/raftactor/internal/answers"
-	"github.com/hupe1980/rivven-cluster/raftactor/outbox"
+	"github.com/hupe1980/rivven-cluster/raftactor/internal/outbox"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/raftactor/applier"
 	"github.com/hupe1980/rivven-cluster/raftactor/internal/answers"
-	"github.com/hupe1980/rivven-cluster/raftactor/readindex"
+	"github.com/hupe1980/rivven-cluster/raftactor/internal/readindex"
 )
 
 const (

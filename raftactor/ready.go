@@ -9,9 +9,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/raftactor/applier"
 	"github.com/hupe1980/rivven-cluster/raftactor/internal/answers"
+	"github.com/hupe1980/rivven-cluster/raftactor/internal/traces"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/ticker"
-	"github.com/hupe1980/rivven-cluster/raftactor/traces"
 )
 
 func (g *group) tick(ctx actor.Context, m *ticker.Tick) {

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/raftactor/internal/outbox"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
-	"github.com/hupe1980/rivven-cluster/raftactor/outbox"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
 )
 

@@ -13,8 +13,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
+	"github.com/hupe1980/rivven-cluster/raftactor/internal/rawnode"
 	"github.com/hupe1980/rivven-cluster/raftactor/members"
-	"github.com/hupe1980/rivven-cluster/raftactor/rawnode"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
-	"github.com/hupe1980/rivven-cluster/raftactor/guard"
+	"github.com/hupe1980/rivven-cluster/raftactor/internal/guard"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
 )
 

@@ -9,8 +9,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
 	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
 	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem/faults"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // withRealSnapshots returns a group of one node, which nobody could rebuild.

@@ -13,10 +13,10 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/disk/logbase"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/members"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func small(c *Config) { c.SnapshotThreshold, c.SnapshotTrailing = 20, 5 }

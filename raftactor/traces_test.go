@@ -11,7 +11,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/raftactor/traces"
+	"github.com/hupe1980/rivven-cluster/raftactor/internal/traces"
 )
 
 // spans is a Tracer that keeps what it is told.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/backups/logretention"
-	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
+	"github.com/hupe1980/rivven-cluster/internal/messages/wiping"
 )
 
 func (n *node) wipeProgress(index uint64) *wiping.Progress {

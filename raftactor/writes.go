@@ -9,11 +9,11 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/hupe1980/rivven-cluster/raftactor/applier"
+	"github.com/hupe1980/rivven-cluster/raftactor/internal/outbox"
+	"github.com/hupe1980/rivven-cluster/raftactor/internal/peers"
+	"github.com/hupe1980/rivven-cluster/raftactor/internal/traces"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
-	"github.com/hupe1980/rivven-cluster/raftactor/outbox"
-	"github.com/hupe1980/rivven-cluster/raftactor/peers"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
-	"github.com/hupe1980/rivven-cluster/raftactor/traces"
 )
 
 // logWriter sends writes to the log store, and delivers the messages that depend on them once they are durable.

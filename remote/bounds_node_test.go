@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 )
 
 // The messages of one peer that wait for a reserved actor are limited. The messages of other peers are not affected.

@@ -7,9 +7,9 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/remote/internal/quictransport"
 	"github.com/hupe1980/rivven-cluster/remote/transport"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // datagramConn is the id of a node's only datagram connection.

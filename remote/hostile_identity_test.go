@@ -9,11 +9,11 @@ import (
 	"github.com/quic-go/quic-go"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
 	"github.com/hupe1980/rivven-cluster/remote/internal/quictransport"
 	"github.com/hupe1980/rivven-cluster/remote/internal/wire"
 	"github.com/hupe1980/rivven-cluster/remote/transport"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func TestHostileCertificates(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/remote/internal/quictransport"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // Twenty nodes exchange messages, and one of them stops answering. The queues for it stay within their limits, and the others are not

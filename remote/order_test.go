@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/remote/transport"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // orderly sends from one node to some actors of another in every class that keeps order, and holds what arrives to it:

@@ -18,9 +18,9 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/remote/internal/quictransport"
 	"github.com/hupe1980/rivven-cluster/remote/transport"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // The test binary runs itself again as a peer of its own process. The variable says where it listens and whom it greets.

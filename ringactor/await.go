@@ -5,7 +5,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/ordinary"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/ordinary"
 )
 
 // Await lets an actor of [Actors], [Singleton] or [PerPartition] do work that blocks, such as a [Request], a [Read] or

@@ -7,7 +7,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/destructive"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/kindclient"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
 // ReasonErased is the [RefusalReason] of a request, and the reason of a call's [Failure], whose key was erased.

@@ -10,7 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/web/callctx"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
 // WithPrincipal returns a context whose requests and transactions tell Turn.Principal who has sent them, in up to 256

@@ -4,7 +4,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/pubsub"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/ordinary/pubsub"
 )
 
 // Publish sends a message to all actors in the cluster that have subscribed to a subject. It doesn't

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/kindclient"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/indexes"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
 // ErrIndexNotReady means that an index can't answer completely: it is being filled, a leader's program lacks

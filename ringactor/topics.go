@@ -6,8 +6,8 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/manager"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/topichost"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/manager"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/manager/topichost"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )

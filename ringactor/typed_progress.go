@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/values/plain"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
 )
 
 // TypedProgress lets an attempt of an activity continue where an earlier attempt stopped. See [DefineProgress].

@@ -11,7 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/web/relay"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/gateway"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/kindclient"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
-	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
+	"github.com/hupe1980/rivven-cluster/internal/messages/nodeview"
 	"github.com/hupe1980/rivven-cluster/swimactor/swim"
 	"github.com/hupe1980/rivven-cluster/swimactor/wire"
 )

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // test is all that the kiosk's author writes. It uses each feature, checks what users are promised, and knows no bug.

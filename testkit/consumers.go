@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/hupe1980/rivven-cluster/actors/inspection"
-	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
+	"github.com/hupe1980/rivven-cluster/internal/testhooks/boundary"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/consumer"
 )
 

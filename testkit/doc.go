@@ -86,7 +86,7 @@
 //	-testkit.vary N       draw the parameters of Scenario.Vary from N instead of the seed
 //	-testkit.report FILE  append a line of JSON for each seed: its trace hash, and which World.Sometimes it reached
 //
-// go run ./testkit/soak --for 10m runs fresh seeds in a process per processor until one fails, and says what no seed reached.
+// go run ./testkit/internal/soak --for 10m runs fresh seeds in a process per processor until one fails, and says what no seed reached.
 //
 // # Limits
 //

@@ -3,7 +3,7 @@ package testkit
 import (
 	"fmt"
 
-	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
+	"github.com/hupe1980/rivven-cluster/internal/testhooks/boundary"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 

@@ -19,8 +19,8 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/raftactor"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func TestOnMatches(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
+	"github.com/hupe1980/rivven-cluster/internal/testhooks/boundary"
 )
 
 // maxShrinkRuns bounds the runs that shrinking one failure takes.

@@ -18,9 +18,9 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/node/cli"
 	"github.com/hupe1980/rivven-cluster/node/internal/fortests/shoptest"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // expectOf runs a command whose arguments are separated by "|" or, without that, by spaces.

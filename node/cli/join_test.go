@@ -12,8 +12,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/node/cli"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // A new machine gets its certificate with a token and joins the cluster. The CA's key is in a directory that no node reads.

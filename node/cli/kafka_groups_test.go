@@ -12,7 +12,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/node/cli"
 	"github.com/hupe1980/rivven-cluster/node/internal/fortests/shoptest"
-	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkagroups"
 )
 
 func TestKafkaGroupsAreShownAndReset(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/node/internal/fortests/shoptest"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // jobFiles are the scripts of the tests. Those that wait do so in a builtin, where a trap runs at once.

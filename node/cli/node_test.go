@@ -13,10 +13,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/node/cli"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func TestDevShowsItWorks(t *testing.T) {

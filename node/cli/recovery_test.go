@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/node/cli"
 	"github.com/hupe1980/rivven-cluster/node/recovery"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // program is the directory of one node that is started repeatedly.

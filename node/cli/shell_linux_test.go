@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/node/cli"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // TestMain makes the test binary the program itself when a shell calls it by that name.

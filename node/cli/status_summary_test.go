@@ -6,10 +6,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/fortests/shoptest"
 	"github.com/hupe1980/rivven-cluster/node/internal/fortests/topictest"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func TestStatusSumsUpTopics(t *testing.T) {

@@ -8,9 +8,9 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/node/cli"
 	"github.com/hupe1980/rivven-cluster/node/client"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // formingCluster is the admin API of a node whose cluster forms step by step with each health request.

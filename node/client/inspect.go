@@ -7,7 +7,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/inspection"
 	"github.com/hupe1980/rivven-cluster/internal/web/adminwire"
-	"github.com/hupe1980/rivven-cluster/node/internal/operation"
+	"github.com/hupe1980/rivven-cluster/node/internal/api/operation"
 )
 
 // Durable looks into one durable kind. All its reads but Stats need the permission to read states,

@@ -2,7 +2,7 @@ package client
 
 import (
 	"github.com/hupe1980/rivven-cluster/internal/status/schema"
-	"github.com/hupe1980/rivven-cluster/node/internal/operation"
+	"github.com/hupe1980/rivven-cluster/node/internal/api/operation"
 )
 
 func (operations) GetStatus() (op operation.Of[none, *Status]) {

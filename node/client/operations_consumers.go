@@ -1,7 +1,7 @@
 package client
 
 import (
-	"github.com/hupe1980/rivven-cluster/node/internal/operation"
+	"github.com/hupe1980/rivven-cluster/node/internal/api/operation"
 )
 
 var consumerParam = parameter{Name: "consumer", In: operation.Path, Description: "The name of the consumer."}

@@ -1,8 +1,8 @@
 package client
 
 import (
+	"github.com/hupe1980/rivven-cluster/node/internal/api/operation"
 	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordwire"
-	"github.com/hupe1980/rivven-cluster/node/internal/operation"
 )
 
 func (operations) ListConfig() (op operation.Of[none, *ConfigList]) {

@@ -2,7 +2,7 @@ package client
 
 import (
 	"github.com/hupe1980/rivven-cluster/internal/web/adminwire"
-	"github.com/hupe1980/rivven-cluster/node/internal/operation"
+	"github.com/hupe1980/rivven-cluster/node/internal/api/operation"
 )
 
 func (operations) GetKindStats() (op operation.Of[none, *KindStats]) {

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 
 	"github.com/hupe1980/rivven-cluster/internal/web/relay"
-	"github.com/hupe1980/rivven-cluster/node/internal/operation"
+	"github.com/hupe1980/rivven-cluster/node/internal/api/operation"
 )
 
 func (operations) ListKinds() (op operation.Of[none, *Kinds]) {

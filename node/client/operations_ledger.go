@@ -1,7 +1,7 @@
 package client
 
 import (
-	"github.com/hupe1980/rivven-cluster/node/internal/operation"
+	"github.com/hupe1980/rivven-cluster/node/internal/api/operation"
 )
 
 var ledgerPageParam = parameter{Name: "from", Limits: "maxLength=512", Description: `The "next" of the previous page.`}

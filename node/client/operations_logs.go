@@ -1,6 +1,6 @@
 package client
 
-import "github.com/hupe1980/rivven-cluster/node/internal/operation"
+import "github.com/hupe1980/rivven-cluster/node/internal/api/operation"
 
 func (operations) ListLogs() (op operation.Of[none, *Logs]) {
 	op.Spec = declare(spec{

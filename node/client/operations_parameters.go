@@ -2,7 +2,7 @@ package client
 
 import (
 	"github.com/hupe1980/rivven-cluster/internal/web/relay"
-	"github.com/hupe1980/rivven-cluster/node/internal/operation"
+	"github.com/hupe1980/rivven-cluster/node/internal/api/operation"
 )
 
 // The parameters that several operations share.

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/node/internal/operation"
+	"github.com/hupe1980/rivven-cluster/node/internal/api/operation"
 )
 
 // RepairOptions says from what partitions without a quorum are repaired. A surviving replica is

@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"github.com/hupe1980/rivven-cluster/actors/inspection"
-	"github.com/hupe1980/rivven-cluster/node/internal/operation"
+	"github.com/hupe1980/rivven-cluster/node/internal/api/operation"
 )
 
 // UniqueIndex is a unique index, in all partitions together.

@@ -15,9 +15,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/internal/web/callctx"
 	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordwire"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // sharingClient has a node for each handler of shared requests, and behaves as if other writes were running.

@@ -15,8 +15,8 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/swimactor/swim"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 var update = flag.Bool("config.update", false, "rewrite testdata/defaults.yaml")

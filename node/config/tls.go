@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/text/keyfile"
-	"github.com/hupe1980/rivven-cluster/node/internal/expiry"
+	"github.com/hupe1980/rivven-cluster/node/internal/health/expiry"
 	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
 )

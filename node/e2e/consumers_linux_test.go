@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/node/client"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // startBilling runs node/examples/events with its default timeouts, and creates the topic "orders".

@@ -128,7 +128,7 @@ func routesPage(t *testing.T) string {
 		Paths      map[string]struct{ Get, Put, Post, Patch, Delete *operation }
 		Components struct{ Parameters map[string]parameter }
 	}
-	if err := yaml.Unmarshal([]byte(textOf(t, filepath.Join("..", "admin", "openapi.yaml"))), &api); err != nil {
+	if err := yaml.Unmarshal([]byte(textOf(t, filepath.Join("..", "internal", "api", "admin", "openapi.yaml"))), &api); err != nil {
 		t.Fatal(err)
 	}
 	var page strings.Builder

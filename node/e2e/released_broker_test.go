@@ -13,8 +13,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/node/client"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // brokerArchive has the folders "moving" and "recovering". Each has the data directories of three processes of

@@ -14,8 +14,8 @@ import (
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // tooOldLevel is that of the newest release from which a cluster doesn't roll.

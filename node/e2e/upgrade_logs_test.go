@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // TestUpgradeKeepsLogs upgrades two of three nodes, takes both back, and then upgrades all three, while each partition

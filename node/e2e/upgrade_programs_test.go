@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/hupe1980/rivven-cluster/testkit/await"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 )
 
 var programSeeds = flag.Int("e2e.programs", 400, "number of random programs in TestUpgradeKeepsWhatWorkflowsDo")

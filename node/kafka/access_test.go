@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/hupe1980/rivven-cluster/node"
-	"github.com/hupe1980/rivven-cluster/node/access"
+	"github.com/hupe1980/rivven-cluster/node/internal/access"
 	"github.com/hupe1980/rivven-cluster/node/kafka"
 )
 

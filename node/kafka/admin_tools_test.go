@@ -19,9 +19,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/kafka"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // toolClasses has the classes that Kafka's scripts start, such as kafka-topics.sh.

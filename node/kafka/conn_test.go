@@ -20,13 +20,13 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
-	"github.com/hupe1980/rivven-cluster/node/access"
-	"github.com/hupe1980/rivven-cluster/node/internal/kafkalink"
-	"github.com/hupe1980/rivven-cluster/node/kafka/internal/budget"
-	"github.com/hupe1980/rivven-cluster/node/kafka/internal/kafkatest"
-	"github.com/hupe1980/rivven-cluster/node/kafka/internal/layout"
-	"github.com/hupe1980/rivven-cluster/node/kafka/internal/meters"
-	"github.com/hupe1980/rivven-cluster/node/kafka/internal/wire"
+	"github.com/hupe1980/rivven-cluster/node/internal/access"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafka/budget"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkalink"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkatest"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafka/layout"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafka/meters"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafka/wire"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
 

@@ -1,10 +1,10 @@
 package kafka
 
 import (
-	"github.com/hupe1980/rivven-cluster/node/kafka/internal/budget"
-	"github.com/hupe1980/rivven-cluster/node/kafka/internal/kafkatest"
-	"github.com/hupe1980/rivven-cluster/node/kafka/internal/produce"
-	"github.com/hupe1980/rivven-cluster/node/kafka/internal/records"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafka/budget"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkatest"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafka/produce"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafka/records"
 )
 
 // The tests with real nodes use these.

@@ -20,9 +20,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/node/kafka"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 var floodConnections = flag.Int("kafka.connections", 150, "the size of TestFlood, whose full size is 2000")

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/hupe1980/rivven-cluster/actors/live"
-	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups"
-	"github.com/hupe1980/rivven-cluster/node/kafka/internal/kafkatest"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkagroups"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkatest"
 )
 
 // After an error code, librdkafka would stay in its group, and never read the partitions.

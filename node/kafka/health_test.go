@@ -17,12 +17,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/node"
-	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/access"
 	"github.com/hupe1980/rivven-cluster/node/kafka"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // teams is a cluster in which each node has its own copy of the tokens "operator" and "greedy".

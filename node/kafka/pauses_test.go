@@ -8,9 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/hupe1980/rivven-cluster/node/kafka/internal/kafkatest"
-	"github.com/hupe1980/rivven-cluster/node/kafka/internal/meters"
-	"github.com/hupe1980/rivven-cluster/node/kafka/internal/wire"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkatest"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafka/meters"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafka/wire"
 )
 
 func TestOnlyChangesThatMayHaveWaitedThroughAPauseAreDropped(t *testing.T) {

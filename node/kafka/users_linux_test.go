@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/hupe1980/rivven-cluster/node/internal/devhost"
 	"github.com/hupe1980/rivven-cluster/node/internal/fortests/otheruser"
+	"github.com/hupe1980/rivven-cluster/node/internal/start/devhost"
 	"github.com/hupe1980/rivven-cluster/node/kafka"
 )
 

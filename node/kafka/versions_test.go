@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/hupe1980/rivven-cluster/node/kafka/internal/kafkatest"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkatest"
 )
 
 func TestClientWithTooNewAVersionAsksAgainAndSeesTheFeatures(t *testing.T) {

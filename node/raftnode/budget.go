@@ -6,7 +6,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/node/internal/raftwiring"
+	"github.com/hupe1980/rivven-cluster/node/internal/start/raftwiring"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 )
 

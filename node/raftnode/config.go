@@ -9,7 +9,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/node/internal/raftwiring"
+	"github.com/hupe1980/rivven-cluster/node/internal/start/raftwiring"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
 	"github.com/hupe1980/rivven-cluster/remote/certs"

@@ -10,8 +10,8 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
-	"github.com/hupe1980/rivven-cluster/node/internal/joining"
-	"github.com/hupe1980/rivven-cluster/node/internal/swimwiring"
+	"github.com/hupe1980/rivven-cluster/node/internal/start/joining"
+	"github.com/hupe1980/rivven-cluster/node/internal/start/swimwiring"
 	"github.com/hupe1980/rivven-cluster/ringactor/ring"
 	"github.com/hupe1980/rivven-cluster/swimactor"
 	"github.com/hupe1980/rivven-cluster/swimactor/swim"

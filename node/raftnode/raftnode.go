@@ -18,9 +18,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
-	"github.com/hupe1980/rivven-cluster/node/internal/part"
-	"github.com/hupe1980/rivven-cluster/node/internal/raftwiring"
-	"github.com/hupe1980/rivven-cluster/node/internal/wiring"
+	"github.com/hupe1980/rivven-cluster/node/internal/start/part"
+	"github.com/hupe1980/rivven-cluster/node/internal/start/raftwiring"
+	"github.com/hupe1980/rivven-cluster/node/internal/start/wiring"
 )
 
 // drainMax is how long Shutdown waits at most for open proposals.

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
-	"github.com/hupe1980/rivven-cluster/node/internal/part"
-	"github.com/hupe1980/rivven-cluster/node/internal/wiring"
+	"github.com/hupe1980/rivven-cluster/internal/testhooks/boundary"
+	"github.com/hupe1980/rivven-cluster/node/internal/start/part"
+	"github.com/hupe1980/rivven-cluster/node/internal/start/wiring"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"

@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/node/recovery"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func succeeds(t *testing.T, err error) {

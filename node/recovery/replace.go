@@ -8,7 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/hupe1980/rivven-cluster/node/internal/datadir"
+	"github.com/hupe1980/rivven-cluster/node/internal/start/datadir"
 	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )

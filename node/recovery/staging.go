@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/node/internal/datadir"
-	"github.com/hupe1980/rivven-cluster/node/internal/joining"
+	"github.com/hupe1980/rivven-cluster/node/internal/start/datadir"
+	"github.com/hupe1980/rivven-cluster/node/internal/start/joining"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/members"

@@ -12,12 +12,12 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/node/recovery"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/members"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // goldenExport is the export of secondNode in the format RVEXPO01. It must never be written again.

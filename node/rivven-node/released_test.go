@@ -135,7 +135,7 @@ func routeNames(t *testing.T) []string {
 		Paths      map[string]map[string]yaml.Node
 		Components struct{ Schemas map[string]apiItem }
 	}
-	b, err := os.ReadFile(filepath.Join("..", "admin", "openapi.yaml"))
+	b, err := os.ReadFile(filepath.Join("..", "internal", "api", "admin", "openapi.yaml"))
 	if err == nil {
 		err = yaml.Unmarshal(b, &api)
 	}

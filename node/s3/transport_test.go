@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/backups/bucket"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/node/internal/fortests/s3test"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // connectAs returns a store whose connections all go to the server on loopback, whatever their host name.

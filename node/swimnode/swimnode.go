@@ -12,9 +12,9 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
-	"github.com/hupe1980/rivven-cluster/node/internal/part"
-	"github.com/hupe1980/rivven-cluster/node/internal/swimwiring"
-	"github.com/hupe1980/rivven-cluster/node/internal/wiring"
+	"github.com/hupe1980/rivven-cluster/node/internal/start/part"
+	"github.com/hupe1980/rivven-cluster/node/internal/start/swimwiring"
+	"github.com/hupe1980/rivven-cluster/node/internal/start/wiring"
 	"github.com/hupe1980/rivven-cluster/remote"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
 	"github.com/hupe1980/rivven-cluster/ringactor/ring"

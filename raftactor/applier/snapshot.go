@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
-	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
+	"github.com/hupe1980/rivven-cluster/internal/testhooks/boundary"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
 )

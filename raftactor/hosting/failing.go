@@ -5,7 +5,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/hupe1980/rivven-cluster/internal/status/vitals"
+	"github.com/hupe1980/rivven-cluster/internal/messages/vitals"
 )
 
 // A leader on whose node the application's code keeps failing gives the group to another node. Each

@@ -1,6 +1,6 @@
 package hosting
 
-import "github.com/hupe1980/rivven-cluster/internal/disk/wiping"
+import "github.com/hupe1980/rivven-cluster/internal/messages/wiping"
 
 // leftovers lists the replicas that a wipe can't ask, because they will never run again.
 func (h *host) leftovers() *wiping.Leftovers {

@@ -9,7 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/process/handover"
+	"github.com/hupe1980/rivven-cluster/internal/messages/handover"
 )
 
 // successorTimeout is how long a successor's node may take to answer. It is short, because a node that stops is waiting.

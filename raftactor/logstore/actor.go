@@ -9,8 +9,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
-	"github.com/hupe1980/rivven-cluster/internal/status/vitals"
+	"github.com/hupe1980/rivven-cluster/internal/messages/vitals"
+	"github.com/hupe1980/rivven-cluster/internal/messages/wiping"
 )
 
 // Config limits the persistence actor. Fields that are zero take their defaults.

@@ -17,7 +17,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/disk/boltfile"
 	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore/journal"
+	"github.com/hupe1980/rivven-cluster/raftactor/logstore/internal/journal"
 )
 
 // BoltOptions configures OpenBolt. NodeID is required, and DirectoryID too if the directory is new. Sizes that are zero take their defaults.

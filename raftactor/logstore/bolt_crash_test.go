@@ -13,9 +13,9 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore/storetest"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // taped is a bolt store whose file is recorded, from an opening on. states[i] is what the store held once acked[i] events had happened,

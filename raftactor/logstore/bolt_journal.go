@@ -10,7 +10,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/boltfile"
 	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore/journal"
+	"github.com/hupe1980/rivven-cluster/raftactor/logstore/internal/journal"
 )
 
 // JournalFile is the name of the journal in the data directory. Records are appended to it, with one sync for each commit, and moved to the

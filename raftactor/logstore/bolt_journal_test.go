@@ -9,7 +9,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore/journal"
+	"github.com/hupe1980/rivven-cluster/raftactor/logstore/internal/journal"
 )
 
 // copyStore copies the files of an open store, as a killed process leaves them. Nothing may be written meanwhile.

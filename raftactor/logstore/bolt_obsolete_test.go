@@ -6,7 +6,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/hupe1980/rivven-cluster/testkit/await"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 )
 
 // TestObsoleteRecordsAreNotMoved writes entries that a snapshot replaces while they are in the journal only.

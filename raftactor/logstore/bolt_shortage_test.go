@@ -7,8 +7,8 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem/faults"
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore/journal"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
+	"github.com/hupe1980/rivven-cluster/raftactor/logstore/internal/journal"
 )
 
 type journalWithFault struct {

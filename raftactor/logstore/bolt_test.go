@@ -19,8 +19,8 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/disk/boltfile"
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore/journal"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
+	"github.com/hupe1980/rivven-cluster/raftactor/logstore/internal/journal"
 )
 
 func TestMain(m *testing.M) {

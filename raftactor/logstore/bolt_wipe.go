@@ -7,7 +7,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/boltfile"
 	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
-	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
+	"github.com/hupe1980/rivven-cluster/internal/messages/wiping"
 )
 
 // wipePages is how many pages of the database one step of a wipe looks at.

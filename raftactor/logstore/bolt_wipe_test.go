@@ -13,8 +13,8 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/boltfile"
 	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem/faults"
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore/journal"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
+	"github.com/hupe1980/rivven-cluster/raftactor/logstore/internal/journal"
 )
 
 var marker = []byte("<erased>")

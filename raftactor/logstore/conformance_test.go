@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore/storetest"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func TestMemory(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/boltfile"
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore/journal"
+	"github.com/hupe1980/rivven-cluster/raftactor/logstore/internal/journal"
 )
 
 // Digest is all that a store knows, as text.

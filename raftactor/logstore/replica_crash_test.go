@@ -27,13 +27,13 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint/statefile"
 	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore/storetest"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
 	"github.com/hupe1980/rivven-cluster/raftactor/ticker"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 	"github.com/hupe1980/rivven-cluster/testkit/world"
 )
 

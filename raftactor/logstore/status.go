@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/internal/status/vitals"
+	"github.com/hupe1980/rivven-cluster/internal/messages/vitals"
 )
 
 const maxSyncTimes = 1024

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
 	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem/faults"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 )
 
 func TestShortageAtEveryOperationIsNoDamage(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
 	"github.com/hupe1980/rivven-cluster/internal/disk/logbase"
-	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
+	"github.com/hupe1980/rivven-cluster/internal/messages/wiping"
 )
 
 // Wipe continues a [wiping.Replica] for a group whose log begins after Index. It removes all snapshots

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/logbase"
-	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
+	"github.com/hupe1980/rivven-cluster/internal/messages/wiping"
 )
 
 func (h *testHost) isWiped(pid *actor.PID, index uint64) bool {

@@ -6,7 +6,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/backupholds"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
 // The backups of a node and the test kit use these messages, and can't import the packages that declare them.

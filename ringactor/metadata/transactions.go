@@ -1,6 +1,6 @@
 package metadata
 
-import "github.com/hupe1980/rivven-cluster/internal/ledger"
+import "github.com/hupe1980/rivven-cluster/internal/messages/ledger"
 
 // UsesTransactions reports whether the cluster has asked for the ledger of the transactions of logs.
 //

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/hupe1980/rivven-cluster/testkit/await"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 )
 
 // overCeiling returns a node that stores or leads more than twice its share of a topic, or "". The nodes are eligible, and the replication factor is at most the number of zones, which

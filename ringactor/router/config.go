@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/pubsub"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/ordinary/pubsub"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/router/internal/relaypb"
 )

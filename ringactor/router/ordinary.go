@@ -9,8 +9,8 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/ordinary"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/ordinary"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
 // The partitions of ordinary actors remember nothing across a change of leader. So a request that a

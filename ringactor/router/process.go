@@ -9,9 +9,9 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/pubsub"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/deadletters"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/ordinary/deadletters"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/ordinary/pubsub"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
 // PID returns the address of a key of a kind. It is valid on every node, also after it travelled in a message.

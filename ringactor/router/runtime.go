@@ -5,9 +5,9 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/pubsub"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/watch"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/ordinary/pubsub"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/pacing/loadshedding"
-	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
+	"github.com/hupe1980/rivven-cluster/internal/testhooks/lowered"
 )
 
 // Patient requests can fill a partition's window and its limit for a long time. The leader shares its turns among the

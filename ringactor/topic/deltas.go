@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
+	"github.com/hupe1980/rivven-cluster/internal/messages/nodeview"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 

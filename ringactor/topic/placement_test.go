@@ -6,11 +6,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/internal/leaderrank"
-	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
+	"github.com/hupe1980/rivven-cluster/internal/messages/nodeview"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // stores counts the replicas that a node has, or is about to get.

@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/workloads"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/workloads"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 var wideLinks = flag.Bool("links.wide", false, "let TestFullLinks also fill links of 1,000 Mbit/s, which takes gigabytes")

@@ -3,9 +3,9 @@ package topiclog_test
 import (
 	"testing"
 
-	"github.com/hupe1980/rivven-cluster/internal/workloads"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/workloads"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // workloadTable gets its rows from the init functions of the files workloads_*_test.go.

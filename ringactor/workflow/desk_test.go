@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
+	"github.com/hupe1980/rivven-cluster/internal/testhooks/boundary"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 )

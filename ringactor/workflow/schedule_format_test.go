@@ -5,7 +5,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/values/plain"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/schedules"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/stored"
 )

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/testkit/await"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 )
 
 // An update crosses a quiet cluster within a few network latencies: each member that

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
-	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
+	"github.com/hupe1980/rivven-cluster/internal/messages/wiping"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
 )

@@ -29,8 +29,8 @@ func TestWhereTheRulesHold(t *testing.T) {
 		"raftactor/logstore/store.go": true, "raftactor/logstore/bolt.go": false, "raftactor/logstore/bolt_records.go": false,
 		"internal/disk/boltfile/pages.go": false, "raftactor/snapshots/directory.go": false, "raftactor/snapshots/send.go": true, "raftactor/logstore/storetest/model.go": false,
 		"remote/internal/quictransport/quic.go": false, "remote/transport/deframer.go": true, "remote/manager.go": true, "remote/internal/session/session.go": true, "remote/internal/delivery/outbox.go": true, "remote/certs/tls.go": false, "remote/certs/ca.go": false,
-		"node/internal/joining/bootstrap.go": true, "node/node.go": false, "node/cli/internal/run/run.go": false,
-		"testkit/world.go": true, "testkit/run.go": false, "testkit/world/bubble.go": false, "testkit/mutants/mutant.go": false,
+		"node/internal/start/joining/bootstrap.go": true, "node/node.go": false, "node/cli/internal/run/run.go": false,
+		"testkit/world.go": true, "testkit/run.go": false, "testkit/world/bubble.go": false, "testkit/internal/mutants/mutant.go": false,
 	} {
 		if got := isChecked(file); got != want {
 			t.Errorf("%s: %v", file, got)

@@ -14,10 +14,10 @@ const module = "github.com/hupe1980/rivven-cluster"
 
 // deterministic lists the files that are checked.
 var deterministic = []string{
-	"node/internal/backup/**", "node/internal/survey/**", "node/internal/joining/**", "node/examples/broker/eventlog/**",
+	"node/internal/backup/**", "node/internal/health/survey/**", "node/internal/start/joining/**", "node/examples/broker/eventlog/**",
 	"actors/**", "raftactor/**", "swimactor/**", "ringactor/**", "remote/**", "testkit/**",
 	"node/internal/repair/**", "node/internal/locks/coordinator/**", "node/coord/**", "internal/**",
-	"node/internal/checkup/**", "node/internal/kafkagroups/**", "node/internal/slowness/**", "node/internal/wipe/**", "node/internal/raftwiring/locator.go",
+	"node/internal/health/checkup/**", "node/internal/kafka/kafkagroups/**", "node/internal/health/slowness/**", "node/internal/wipe/**", "node/internal/start/raftwiring/locator.go",
 }
 
 // exempt lists files that the simulator replaces, or that it does not run.
@@ -25,22 +25,22 @@ var exempt = []string{
 	"actors/live/**", "actors/goroutine.go", "internal/pacing/realtime/**", // clocks, random sources and waiting of the real world
 	"remote/internal/quictransport/**", "remote/certs/**", "internal/text/keyfile/**", // behind the seam of transports
 	"raftactor/logstore/bolt*.go", "raftactor/snapshots/directory.go", // behind logstore.Store and the seam of snapshots
-	"raftactor/logstore/journal/**",                                                                     // behind logstore.Store too
+	"raftactor/logstore/internal/journal/**",                                                            // behind logstore.Store too
 	"internal/disk/boltfile/**", "internal/disk/filesystem/**", "internal/disk/checkpoint/statefile/**", // behind logstore.Store and checkpoint.Disk
 	"internal/backups/bucket/directory.go", "internal/backups/bucket/outage.go", // behind bucket.Bucket
 	"raftactor/logstore/storetest/**", "ringactor/topiclog/storage/storagetest/**", // tests stores that do real I/O
 	"ringactor/internal/durable/replication/fixture/**", // keeps the states of tests in real files
-	"testkit/run.go", "testkit/coverage.go", "testkit/real_timers.go", "testkit/world/real_timers.go", "testkit/parallel.go", "testkit/report.go", "testkit/node.go", "testkit/soak/**", "testkit/mutants/**", // start worlds, and measure them by the wall clock
+	"testkit/run.go", "testkit/coverage.go", "testkit/real_timers.go", "testkit/world/real_timers.go", "testkit/parallel.go", "testkit/report.go", "testkit/node.go", "testkit/internal/soak/**", "testkit/internal/mutants/**", // start worlds, and measure them by the wall clock
 	"ringactor/internal/durable/fronts/gateway/**", "ringactor/internal/durable/fronts/kindadmin/**", "internal/web/incoming/**", "internal/pacing/fanout/wait.go", // run on the goroutines of an HTTP server
 	"ringactor/workflow/internal/journal/build.go",                                // simulations don't use the build
 	"ringactor/typed_schema.go",                                                   // a helper for tests, which keeps a file
 	"testkit/internal/drawn/driver/main.go",                                       // reads its arguments and prints the result
-	"testkit/await/**",                                                            // tests of goroutines wait with it
+	"internal/fortests/await/**",                                                  // tests of goroutines wait with it
 	"testkit/world/bubble.go", "testkit/world/random.go", "testkit/disk/file*.go", // the door to goroutines of app actors; their wall clock is the bubble's
 	"node/examples/broker/eventlog/disk.go", "node/examples/broker/eventlog/folders.go", // behind eventlog.Disk
 	"ringactor/topiclog/internal/segments/directory.go", "ringactor/topiclog/internal/segments/session.go", // behind storage.Disk
 	"ringactor/topiclog/internal/segments/link_*.go", "ringactor/topiclog/internal/segments/hole_*.go",
-	"internal/workloads/record.go", "internal/workloads/table.go", // read and write the records of tests, outside of their worlds
+	"internal/fortests/workloads/record.go", "internal/fortests/workloads/table.go", // read and write the records of tests, outside of their worlds
 	"internal/process/lifetime/closing.go", // only real files are waited for
 	"node/coord/context.go",                // a context has a channel; it waits for none
 	// It walks a message with protobuf's Range. The order only decides which of several new fields an error names.
@@ -56,9 +56,9 @@ var allowed = map[string][]string{
 	"remote/spawn.go":  {"actor.RootContext.RequestFuture", "actor.Future.Result"},
 	// It compacts the JSON and cuts the heading off errors, which are the parts that vary.
 	"ringactor/internal/durable/serving/views/payloads.go": {"protojson.Marshal", "protojson.Unmarshal"},
-	"ringactor/internal/durable/values/plain/codec.go":     {"protojson.MarshalOptions", "protojson.UnmarshalOptions"},
+	"ringactor/internal/values/plain/codec.go":             {"protojson.MarshalOptions", "protojson.UnmarshalOptions"},
 	// It sorts the keys at once.
-	"ringactor/internal/durable/values/plain/maps.go": {"reflect.Value.MapKeys"},
+	"ringactor/internal/values/plain/maps.go": {"reflect.Value.MapKeys"},
 }
 
 func isChecked(file string) bool {

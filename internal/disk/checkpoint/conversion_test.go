@@ -20,7 +20,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem/faults"
 	"github.com/hupe1980/rivven-cluster/internal/disk/logbase"
 	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 )
 
 func snapshotOf(model stored.List) (all []byte) {

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 )
 
 // powerDisk knows what a power failure may leave of a directory. A file has what was last synced.

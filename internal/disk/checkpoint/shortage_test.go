@@ -17,8 +17,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
 	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem/faults"
 	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
-	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
+	"github.com/hupe1980/rivven-cluster/internal/testhooks/lowered"
 )
 
 // Import writes the records of the model.

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
+	"github.com/hupe1980/rivven-cluster/internal/testhooks/lowered"
 )
 
 const (

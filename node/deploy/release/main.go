@@ -205,7 +205,7 @@ func licensesOf(ctx context.Context, root string, info *debug.BuildInfo) ([]byte
 			fmt.Fprintf(&out, "%s\n%s, %s\n\n%s\n", strings.Repeat("=", 80), name, filepath.Base(path), strings.TrimSpace(string(text)))
 		}
 	}
-	const font = "node/admin/console/page/atkinson-hyperlegible-next.txt"
+	const font = "node/internal/api/admin/console/page/atkinson-hyperlegible-next.txt"
 	text, err := os.ReadFile(filepath.Join(root, font)) //nolint:gosec // of the repository
 	if err != nil {
 		return nil, err

@@ -9,7 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/backups/points"
 	"github.com/hupe1980/rivven-cluster/node/client"
-	"github.com/hupe1980/rivven-cluster/node/internal/logwatch"
+	"github.com/hupe1980/rivven-cluster/node/internal/health/logwatch"
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 )
 

@@ -5,8 +5,8 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/node/client"
-	"github.com/hupe1980/rivven-cluster/node/events"
 	"github.com/hupe1980/rivven-cluster/node/internal/configkeys"
+	"github.com/hupe1980/rivven-cluster/node/internal/health/events"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 

@@ -14,7 +14,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/hupe1980/rivven-cluster/node/client"
-	"github.com/hupe1980/rivven-cluster/node/internal/operation"
+	"github.com/hupe1980/rivven-cluster/node/internal/api/operation"
 )
 
 //go:embed head.yaml

@@ -1,4 +1,4 @@
-// Openapigen writes node/admin/openapi.yaml from the operations that package client declares:
+// Openapigen writes node/internal/api/admin/openapi.yaml from the operations that package client declares:
 //
 //	go run -C node/internal/openapigen .
 //
@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	target  = "../../admin/openapi.yaml"
+	target  = "../api/admin/openapi.yaml"
 	command = "go run -C node/internal/openapigen ."
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hupe1980/rivven-cluster/node/internal/operation"
+	"github.com/hupe1980/rivven-cluster/node/internal/api/operation"
 )
 
 func TestDocumentIsCurrent(t *testing.T) {
@@ -19,7 +19,7 @@ func TestDocumentIsCurrent(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(got, want) {
-		t.Errorf("node/admin/openapi.yaml is out of date: run %q", command)
+		t.Errorf("node/internal/api/admin/openapi.yaml is out of date: run %q", command)
 	}
 }
 

@@ -13,8 +13,8 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/web/relay"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/api/operation"
 	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordwire"
-	"github.com/hupe1980/rivven-cluster/node/internal/operation"
 )
 
 const refPrefix = "#/components/schemas/"

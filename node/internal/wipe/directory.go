@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/node/internal/datadir"
+	"github.com/hupe1980/rivven-cluster/node/internal/start/datadir"
 )
 
 // archiveName matches what a reset, a restore or a recovery leaves behind. The names begin with a dot inside a mounted

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
+	"github.com/hupe1980/rivven-cluster/internal/messages/wiping"
 )
 
 // note is a stored format: the value of wiping.Key, as JSON. Its times are Unix milliseconds.

@@ -15,7 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/disk/wiping"
+	"github.com/hupe1980/rivven-cluster/internal/messages/wiping"
 	"github.com/hupe1980/rivven-cluster/internal/status/finding"
 	"github.com/hupe1980/rivven-cluster/node/internal/backup"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"

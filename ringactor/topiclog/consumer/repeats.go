@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
+	"github.com/hupe1980/rivven-cluster/internal/testhooks/boundary"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
 

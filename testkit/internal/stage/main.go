@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hupe1980/rivven-cluster/testkit/await"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 )
 
 // Main runs the tests of a package. A quick run gives each test one seed and leaves out the saved plans,

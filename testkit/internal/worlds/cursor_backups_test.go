@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/backups/points"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/node/recovery"
@@ -19,7 +20,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/consumer"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 	"github.com/hupe1980/rivven-cluster/testkit"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/inside"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/memory"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/stage"

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/swimactor/swim"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // A hundred members with 10 % of all datagrams lost, and one in ten standing still again and again for up to 3 s, for ten minutes:

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/workloads"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/workloads"
 )
 
 // workloadTable gets its rows from the init functions of the files workloads_*_test.go.

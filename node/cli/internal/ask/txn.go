@@ -13,9 +13,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/coord"
+	"github.com/hupe1980/rivven-cluster/node/internal/api/strictjson"
 	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordwire"
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
-	"github.com/hupe1980/rivven-cluster/node/internal/strictjson"
 )
 
 func (a kvCommands) txn(o *command.Connection) *cobra.Command {

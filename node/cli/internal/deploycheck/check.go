@@ -10,10 +10,10 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/hupe1980/rivven-cluster/internal/ledger"
+	"github.com/hupe1980/rivven-cluster/internal/messages/ledger"
 	"github.com/hupe1980/rivven-cluster/internal/status/schema"
 	"github.com/hupe1980/rivven-cluster/node/client"
-	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkagroups"
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )

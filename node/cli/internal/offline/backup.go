@@ -18,13 +18,13 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/backups/logcopy"
 	"github.com/hupe1980/rivven-cluster/internal/backups/packing"
 	"github.com/hupe1980/rivven-cluster/internal/backups/points"
-	"github.com/hupe1980/rivven-cluster/internal/ledger"
+	"github.com/hupe1980/rivven-cluster/internal/messages/ledger"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/saved"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
-	"github.com/hupe1980/rivven-cluster/node/internal/statewiring"
+	"github.com/hupe1980/rivven-cluster/node/internal/start/statewiring"
 	"github.com/hupe1980/rivven-cluster/node/recovery"
 )
 

@@ -18,11 +18,11 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/backups/bucket"
 	"github.com/hupe1980/rivven-cluster/internal/text/keyfile"
 	"github.com/hupe1980/rivven-cluster/node"
-	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/saved"
 	"github.com/hupe1980/rivven-cluster/node/config"
-	"github.com/hupe1980/rivven-cluster/node/internal/kafkalink"
+	"github.com/hupe1980/rivven-cluster/node/internal/access"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkalink"
 	"github.com/hupe1980/rivven-cluster/node/s3"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/text/keyfile"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
-	"github.com/hupe1980/rivven-cluster/node/enroll"
+	"github.com/hupe1980/rivven-cluster/node/internal/api/enroll"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
 )
 

@@ -24,8 +24,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/web/incoming"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
-	"github.com/hupe1980/rivven-cluster/node/internal/bundlelog"
-	"github.com/hupe1980/rivven-cluster/node/internal/devhost"
+	"github.com/hupe1980/rivven-cluster/node/internal/health/bundlelog"
+	"github.com/hupe1980/rivven-cluster/node/internal/start/devhost"
 	"github.com/hupe1980/rivven-cluster/node/s3"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )

@@ -27,7 +27,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/otlp"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/config"
-	"github.com/hupe1980/rivven-cluster/node/internal/kafkalink"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkalink"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )

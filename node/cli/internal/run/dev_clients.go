@@ -8,7 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/hupe1980/rivven-cluster/node/internal/devhost"
+	"github.com/hupe1980/rivven-cluster/node/internal/start/devhost"
 )
 
 // connectionKey is the key of the net.Conn in the context of a request to an admin address.

@@ -16,7 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/client"
-	"github.com/hupe1980/rivven-cluster/node/internal/devhost"
+	"github.com/hupe1980/rivven-cluster/node/internal/start/devhost"
 	"github.com/hupe1980/rivven-cluster/remote"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
-	"github.com/hupe1980/rivven-cluster/internal/process/nodeview"
+	"github.com/hupe1980/rivven-cluster/internal/messages/nodeview"
 )
 
 const (

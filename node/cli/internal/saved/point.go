@@ -17,7 +17,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/backups/points"
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
-	"github.com/hupe1980/rivven-cluster/node/internal/statewiring"
+	"github.com/hupe1980/rivven-cluster/node/internal/start/statewiring"
 	"github.com/hupe1980/rivven-cluster/node/recovery"
 	"github.com/hupe1980/rivven-cluster/raftactor/applier"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"

@@ -7,8 +7,8 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hupe1980/rivven-cluster/node"
-	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups"
-	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups/groupspb"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkagroups"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkagroups/groupspb"
 )
 
 // With APP_KAFKA_GROUPS, the app has the groups of Kafka's clients, though not their server. A key names a group with one offset.

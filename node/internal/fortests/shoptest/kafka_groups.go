@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/node/client"
-	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups"
-	"github.com/hupe1980/rivven-cluster/node/internal/kafkagroups/groupspb"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkagroups"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkagroups/groupspb"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )

@@ -7,7 +7,7 @@
 package relaypb
 
 import (
-	protocol "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+	protocol "github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -116,7 +116,7 @@ var File_ringactor_router_internal_relaypb_relay_proto protoreflect.FileDescript
 
 const file_ringactor_router_internal_relaypb_relay_proto_rawDesc = "" +
 	"\n" +
-	"-ringactor/router/internal/relaypb/relay.proto\x12\x0frivven.relay.v1\x1a7ringactor/internal/durable/wire/protocol/requests.proto\"\xeb\x01\n" +
+	"-ringactor/router/internal/relaypb/relay.proto\x12\x0frivven.relay.v1\x1a*ringactor/internal/protocol/requests.proto\"\xeb\x01\n" +
 	"\aRelayed\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x12\n" +

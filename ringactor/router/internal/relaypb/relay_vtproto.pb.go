@@ -6,7 +6,7 @@ package relaypb
 
 import (
 	fmt "fmt"
-	protocol "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+	protocol "github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	protohelpers "github.com/planetscale/vtprotobuf/protohelpers"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	io "io"

@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/ledger"
+	"github.com/hupe1980/rivven-cluster/internal/messages/ledger"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/dispatch"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/ledgerkind"
 )

@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/hupe1980/rivven-cluster/internal/ledger"
+	"github.com/hupe1980/rivven-cluster/internal/messages/ledger"
 )
 
 // The bit of an aborted or a lost number must stay for ever, because a number without one reads as committed, and a topic can

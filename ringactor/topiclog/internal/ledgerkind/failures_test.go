@@ -4,8 +4,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/hupe1980/rivven-cluster/internal/ledger"
-	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
+	"github.com/hupe1980/rivven-cluster/internal/messages/ledger"
+	"github.com/hupe1980/rivven-cluster/internal/testhooks/lowered"
 )
 
 func TestEveryFateSurvivesPacking(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/hupe1980/rivven-cluster/internal/ledger"
-	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
+	"github.com/hupe1980/rivven-cluster/internal/messages/ledger"
+	"github.com/hupe1980/rivven-cluster/internal/testhooks/lowered"
 )
 
 // Some programs take a new id for each transaction, as Flink does. So the ledger forgets idle ids: after a week, and sooner if it

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/ledger"
-	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
+	"github.com/hupe1980/rivven-cluster/internal/messages/ledger"
+	"github.com/hupe1980/rivven-cluster/internal/testhooks/lowered"
 )
 
 func (d *desk) initAs(user, id string) *ledger.Identity {

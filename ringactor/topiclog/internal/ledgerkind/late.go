@@ -3,7 +3,7 @@ package ledgerkind
 import (
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/ledger"
+	"github.com/hupe1980/rivven-cluster/internal/messages/ledger"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
 )
 

@@ -1,8 +1,8 @@
 package ledgerkind
 
 import (
-	"github.com/hupe1980/rivven-cluster/internal/ledger"
-	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
+	"github.com/hupe1980/rivven-cluster/internal/messages/ledger"
+	"github.com/hupe1980/rivven-cluster/internal/testhooks/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
 )
 

@@ -10,7 +10,7 @@
 package ledgerkind
 
 import (
-	ledger "github.com/hupe1980/rivven-cluster/internal/ledger"
+	ledger "github.com/hupe1980/rivven-cluster/internal/messages/ledger"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -1264,7 +1264,7 @@ var File_ringactor_topiclog_internal_ledgerkind_state_proto protoreflect.FileDes
 
 const file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDesc = "" +
 	"\n" +
-	"2ringactor/topiclog/internal/ledgerkind/state.proto\x12\x14rivven.ledgerkind.v1\x1a\x1cinternal/ledger/ledger.proto\"\x88\x02\n" +
+	"2ringactor/topiclog/internal/ledgerkind/state.proto\x12\x14rivven.ledgerkind.v1\x1a%internal/messages/ledger/ledger.proto\"\x88\x02\n" +
 	"\x05State\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x16\n" +
 	"\x06origin\x18\x02 \x01(\x06R\x06origin\x12-\n" +

@@ -14,11 +14,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/topicview"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 var churnRounds = flag.Int("churn.rounds", 200, "how many topics TestTopicsComeAndGo creates, uses and deletes")

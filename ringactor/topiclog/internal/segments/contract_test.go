@@ -9,10 +9,10 @@ import (
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem/faults"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage/storagetest"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // TestCrashAtEveryCall runs the suite with each way in which a crash can treat what isn't synced.

@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func openAt(t testing.TB, s storage.Storage, host topic.Host, partition uint32, newID topic.ID) *log {

@@ -14,11 +14,11 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/writertable"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // intactRanges checks all events that can be read, and returns their offsets, such as "0-3 4-6".

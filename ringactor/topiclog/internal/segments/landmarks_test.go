@@ -10,9 +10,9 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // A copy has stopped anywhere, perhaps with batches that the log doesn't have. It must give all common batches, and no other.

@@ -11,9 +11,9 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // blockDisk is a test disk that behaves like btrfs: it reads a block before it changes a part of it. It can rename files.

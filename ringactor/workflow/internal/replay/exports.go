@@ -8,7 +8,7 @@ import (
 	"io"
 
 	"github.com/hupe1980/rivven-cluster/internal/status/schema"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/values/plain"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/journal"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/stored"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
+	"github.com/hupe1980/rivven-cluster/internal/testhooks/boundary"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/stored"
 )
 

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/transactions"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/values/plain"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
 )
 
 // RunRef tells a run from the others that have had its id. It is the time of the start, which lasts through Continue

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/values/plain"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
 )
 
 // A source is the name of an activity, a method or a child's workflow, or one of these. They are stored.

@@ -6,8 +6,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/runs/schedulepolicy"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/values/plain"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/schedulepolicy"
 )
 
 // Agenda is a schedule's timetable, with what its runs have reported. It is stored.

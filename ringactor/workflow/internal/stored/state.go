@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/values/plain"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
 )
 
 // The versions of the rules by which this package replays a journal. A run takes the newest that all nodes know

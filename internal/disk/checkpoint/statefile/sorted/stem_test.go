@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 )
 
 func stem(collection int) string { return fmt.Sprintf("%c%08d", stored.StemTable, collection) }

@@ -19,7 +19,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/text/textfile"
 	"github.com/hupe1980/rivven-cluster/internal/web/incoming"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/settings"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/values/footprint"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/footprint"
 )
 
 const (

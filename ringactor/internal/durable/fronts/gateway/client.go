@@ -18,7 +18,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/watch"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/transactions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/unique"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
 // ErrNotExposed means that a kind doesn't offer a message or event over HTTP. Apps know it as ringactor.ErrNotExposed.

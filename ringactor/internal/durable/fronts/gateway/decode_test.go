@@ -10,8 +10,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/gateway/testpb"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func postEverything(body string) *http.Request {

@@ -11,7 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/loadshedding"
 	"github.com/hupe1980/rivven-cluster/internal/web/relay"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
 // code says why a request failed. The codes are the same as in the admin API, in package client.

@@ -4,7 +4,7 @@ import (
 	"sync"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/values/footprint"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/footprint"
 )
 
 // The limits of a node, for all its handlers together.

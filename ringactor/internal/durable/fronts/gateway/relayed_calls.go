@@ -15,9 +15,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/web/relay"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/transactions"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/values/footprint"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/values/plain"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/footprint"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
 )
 
 // relayedStep is a message from a client of ringactor.Via that has passed the permission check.

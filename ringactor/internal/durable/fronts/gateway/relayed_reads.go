@@ -12,7 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/kindclient"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/watch"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/unique"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
 // maxEventBytes is the size after which a page of events ends early. Each event has a cursor, which may be long.

@@ -9,7 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/text/spelling"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/kindclient"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/indexes"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
 // operators gives the URL parameter for each operator of a query. Conditions are read in this order.

@@ -7,7 +7,7 @@ import (
 	"errors"
 
 	"github.com/hupe1980/rivven-cluster/actors/inspection"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
 func collectionOf(v *protocol.CollectionView) inspection.Collection {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
 // ImportKnown is [Kind.Import], but stores nothing if a line has a field that the kind doesn't know.

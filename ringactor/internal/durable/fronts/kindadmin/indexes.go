@@ -13,7 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/kindclient"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/indexes"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
 // indexTally adds up what the partitions say of one version of an index.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
 // everyField is a line as exports have it. It must always be read.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/watch"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/unique"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
 // Reader reads the states and events of durable kinds: through a node, in a harness, or from another process.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
 // shelf has keys of 1 KiB, which its partitions own in turn.

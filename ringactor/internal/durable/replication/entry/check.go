@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
 // RecordBytes is about what a record adds to an entry beside the application's data.

@@ -7,11 +7,11 @@ import (
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/fixture"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/replica"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/keystates"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // manyKeys is the size of the state in TestSnapshotOfManyKeysUnderLoad: a million keys take ten seconds of processor time.

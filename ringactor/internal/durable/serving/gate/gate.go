@@ -13,8 +13,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/pauses"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/transactions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/storage/store"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
 // Condition is a reason why a key can't be used right now. [Open] means that there is none.

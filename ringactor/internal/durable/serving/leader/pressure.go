@@ -8,8 +8,8 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/internal/pacing/loadshedding"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/overloadreport"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/reports/overloadreport"
 )
 
 // searchInterval is how often a long queue is searched for late requests. It is well below the time that

@@ -9,8 +9,8 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/fixture"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/overloadreport"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/reports/overloadreport"
 )
 
 // slowEnv lets time pass whenever the server reads its clock, so even requests without a handler take time.

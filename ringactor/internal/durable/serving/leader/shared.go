@@ -11,8 +11,8 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/messages/vitals"
 	"github.com/hupe1980/rivven-cluster/internal/process/crashes"
-	"github.com/hupe1980/rivven-cluster/internal/status/vitals"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/replica"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/split"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"

@@ -17,7 +17,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/limits"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/ordinary"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/ordinary"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 

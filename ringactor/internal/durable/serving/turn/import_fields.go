@@ -7,8 +7,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/views"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/values/plain"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
 )
 
 // withUnknownFields lists, in the answer to an import, the fields of the valid records that the kind's Go types don't have.

@@ -7,9 +7,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/views"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/items"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/values/footprint"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/values/plain"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/footprint"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
 )
 
 // decodeRecord returns the changes that import a record. It fails if decoding would take too much memory, by itself or

@@ -4,9 +4,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/overloadreport"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/reports/overloadreport"
 )
 
 // A prepare, the message that takes a transaction to its next key, carries the time that the caller has left. Each wait

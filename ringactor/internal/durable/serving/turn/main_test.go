@@ -3,7 +3,7 @@ package turn_test
 import (
 	"testing"
 
-	"github.com/hupe1980/rivven-cluster/testkit/await"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 )
 
 func TestMain(m *testing.M) { await.Main(m) }

@@ -8,11 +8,11 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/split"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/gate"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/overloadreport"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/views"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/events"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/reports/overloadreport"
 )
 
 // serve answers the requests of the runtime that can be repeated freely, and so need no client session. For any other

@@ -12,8 +12,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/split"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/epochs"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
 // splitter writes the entries of a split. They change which keys the partition owns (its share), fill a child with

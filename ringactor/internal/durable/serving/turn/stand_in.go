@@ -5,7 +5,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/split"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
 // A stand-in leads a partition whose kind this node's program doesn't have. It still decides transactions, which needs

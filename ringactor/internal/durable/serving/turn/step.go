@@ -1,6 +1,6 @@
 package turn
 
-import "github.com/hupe1980/rivven-cluster/internal/process/lowered"
+import "github.com/hupe1980/rivven-cluster/internal/testhooks/lowered"
 
 const (
 	// recordsPerStep bounds the records that one step of a job or a purge looks at.

@@ -6,8 +6,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/storage/store"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/values/plain"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
 )
 
 // TxOf returns a turn's private fork of the partition's state, in which it can read and change tables. The changes take

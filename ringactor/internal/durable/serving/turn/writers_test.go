@@ -9,8 +9,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/transactions"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/values/plain"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
 )
 
 // This is golden data of feature level 6.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
 // maxFaultsPerStep limits how many keys with wrong entries one call of [Keeper.Verify] reports.

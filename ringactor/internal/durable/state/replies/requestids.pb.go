@@ -7,7 +7,7 @@
 package replies
 
 import (
-	protocol "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+	protocol "github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -124,7 +124,7 @@ var File_ringactor_internal_durable_state_replies_requestids_proto protoreflect.
 
 const file_ringactor_internal_durable_state_replies_requestids_proto_rawDesc = "" +
 	"\n" +
-	"9ringactor/internal/durable/state/replies/requestids.proto\x12\x11rivven.durable.v1\x1a7ringactor/internal/durable/wire/protocol/requests.proto\"\xd0\x01\n" +
+	"9ringactor/internal/durable/state/replies/requestids.proto\x12\x11rivven.durable.v1\x1a*ringactor/internal/protocol/requests.proto\"\xd0\x01\n" +
 	"\tRequestID\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x17\n" +

@@ -7,7 +7,7 @@ package replies
 import (
 	binary "encoding/binary"
 	fmt "fmt"
-	protocol "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+	protocol "github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	protohelpers "github.com/planetscale/vtprotobuf/protohelpers"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	io "io"

@@ -7,7 +7,7 @@
 package replies
 
 import (
-	protocol "github.com/hupe1980/rivven-cluster/ringactor/internal/durable/wire/protocol"
+	protocol "github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -237,7 +237,7 @@ var File_ringactor_internal_durable_state_replies_sessions_proto protoreflect.Fi
 
 const file_ringactor_internal_durable_state_replies_sessions_proto_rawDesc = "" +
 	"\n" +
-	"7ringactor/internal/durable/state/replies/sessions.proto\x12\x11rivven.durable.v1\x1a7ringactor/internal/durable/wire/protocol/requests.proto\"\xad\x01\n" +
+	"7ringactor/internal/durable/state/replies/sessions.proto\x12\x11rivven.durable.v1\x1a*ringactor/internal/protocol/requests.proto\"\xad\x01\n" +
 	"\bAnswered\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x13\n" +

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
-	"github.com/hupe1980/rivven-cluster/testkit/await"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 )
 
 // sorted is a stored.Tree that counts its searches, and the records that they visit.

@@ -94,7 +94,7 @@ func TestDocumentsAreValid(t *testing.T) {
 }
 
 func TestDocumentOfTheAdminAPIIsValid(t *testing.T) {
-	document, err := openapi3.NewLoader().LoadFromFile("../../../../../../node/admin/openapi.yaml")
+	document, err := openapi3.NewLoader().LoadFromFile("../../../../../../node/internal/api/admin/openapi.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}

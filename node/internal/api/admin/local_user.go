@@ -1,0 +1,33 @@
+package admin
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"net/netip"
+	"sync"
+
+	"github.com/hupe1980/rivven-cluster/node/internal/access/localuser"
+)
+
+// localUserKey is the key of a userCheck in the context of a connection.
+type localUserKey struct{}
+
+type userCheck func() (localuser.User, error)
+
+// rememberUser makes all requests on a connection share one question to the operating system. Probes never ask it.
+func rememberUser(ctx context.Context, conn net.Conn) context.Context {
+	check := sync.OnceValues(func() (localuser.User, error) { return localuser.Check(conn.LocalAddr(), conn.RemoteAddr()) })
+	return context.WithValue(ctx, localUserKey{}, userCheck(check))
+}
+
+// localUserOf returns the user of this machine who has sent a request, and an error unless that user needs no token.
+func localUserOf(r *http.Request) (localuser.User, error) {
+	if check, ok := r.Context().Value(localUserKey{}).(userCheck); ok {
+		return check()
+	}
+	// The app has put [Server.Handler] into a server of its own, or calls it without any connection.
+	local, _ := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
+	remote, _ := netip.ParseAddrPort(r.RemoteAddr) // nobody has the zero address
+	return localuser.Check(local, net.TCPAddrFromAddrPort(remote))
+}

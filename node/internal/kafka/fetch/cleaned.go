@@ -1,0 +1,29 @@
+package fetch
+
+import (
+	"context"
+
+	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafka/budget"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
+)
+
+// compressCleaned compresses a page of records that the cleaner has copied. Kafka's cleaner keeps each batch's codec. Ours keeps
+// no batches, and remembers only the codec that a producer has last used, so the topic's consumers already need that one.
+// The page stays as it is if anything goes wrong, because consumers read it either way.
+func (h *Handlers) compressCleaned(ctx context.Context, q pageQuery, p *page) {
+	at := topiclog.Cursor{TopicID: q.key.TopicID, Offset: q.offset}
+	codec := topiclog.RawOf(h.Logs).CleanedCodec(q.key.Topic, q.key.Partition, at)
+	if codec == kafkabatch.None || codec > q.newestCodec || p.count == 0 || p.codec != kafkabatch.None {
+		return
+	}
+	select {
+	case u := <-h.Unpackers:
+		defer func() { h.Unpackers <- u }()
+		if packed, err := u.CompressBatches(codec, p.batches); err == nil && len(packed) < len(p.batches) {
+			budget.Recycle(p.batches)
+			p.batches, p.codec = packed, codec
+		}
+	case <-ctx.Done():
+	}
+}

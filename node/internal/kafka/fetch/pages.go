@@ -1,0 +1,155 @@
+package fetch
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafka/budget"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafka/records"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
+)
+
+// A page is the result of one read: records in the order of their offsets, encoded as Kafka's batches. It has one owner, which
+// recycles its buffer.
+type page struct {
+	batches []byte
+	// count is the number of records. A page without any can still have a marker.
+	count int
+	// codec is the newest that any of the batches has.
+	codec kafkabatch.Codec
+	// next is the offset after the batches. start and highWaterMark are the bounds of the log, which for a reader of committed
+	// records ends before the first open one.
+	next, start, highWaterMark uint64
+	// confirmedAt is a time of the server's clock. The high-water mark covers all that was acknowledged before it.
+	confirmedAt time.Duration
+}
+
+func (p *page) isEmpty() bool { return len(p.batches) == 0 }
+
+// A pageQuery says what a reader wants next.
+type pageQuery struct {
+	key      topic.Key
+	offset   uint64
+	maxBytes int
+	// newestCodec is the last that the reader understands. Batches with a later one are decompressed for it.
+	newestCodec kafkabatch.Codec
+	// isFollowUp and wantsAll are the fields of kafkabatch.Reading. wantsAll stands for the isolation level read_uncommitted.
+	isFollowUp, wantsAll bool
+}
+
+// readPage asks the log for maxBytes, and returns at most limit, but always one batch if there is any.
+func readPage(ctx context.Context, logs *topiclog.Client, q pageQuery, limit int, wait time.Duration) (*page, error) {
+	for {
+		events, kept, err := q.fetch(ctx, logs, wait)
+		if err == nil {
+			return encodePage(events, kept, q.offset, limit), nil
+		}
+		lost, isLost := errors.AsType[*topiclog.LostError](err)
+		if !isLost {
+			return nil, err
+		}
+		// A client that hears OFFSET_OUT_OF_RANGE jumps to the end, so it must hear that only if its offset is outside the log.
+		start, end, err := logs.Bounds(ctx, q.key.Topic, q.key.Partition)
+		switch {
+		case err != nil:
+			return nil, err
+		case start.TopicID != q.key.TopicID: // this node's copy of the topics lags
+			return nil, kerr.NotLeaderForPartition
+		case q.offset < start.Offset || q.offset > end.Offset:
+			return nil, kerr.OffsetOutOfRange
+		case lost.Next.Offset <= q.offset: // the log has just grown
+			return nil, kerr.NotLeaderForPartition
+		}
+		q.offset = lost.Next.Offset // the loss of these events was accepted, and clients take a hole for compaction
+	}
+}
+
+func (q pageQuery) fetch(ctx context.Context, logs *topiclog.Client, wait time.Duration) (topiclog.Page, []kafkabatch.Stored, error) {
+	from := topiclog.Cursor{TopicID: q.key.TopicID, Offset: q.offset}
+	how := kafkabatch.Reading{
+		MaxBytes:     q.maxBytes,
+		Wait:         wait,
+		KeepsBatches: q.newestCodec != kafkabatch.None,
+		IsFollowUp:   q.isFollowUp,
+		NeedsEnd:     true,
+		WantsAll:     q.wantsAll,
+	}
+	events, kept, err := topiclog.RawOf(logs).Fetch(ctx, q.key.Topic, q.key.Partition, from, how)
+	if !slices.ContainsFunc(kept, func(b kafkabatch.Stored) bool { return b.Codec() > q.newestCodec }) {
+		return events, kept, err
+	}
+	how.KeepsBatches = false
+	return topiclog.RawOf(logs).Fetch(ctx, q.key.Topic, q.key.Partition, from, how)
+}
+
+// encodePage puts events and stored batches together in the order of their offsets. The read has begun at offset.
+//
+// Kafka sends aborted records, and a list by which the client drops them. We leave them out, and clients take the holes for
+// compaction. But a client moves only past what it gets. So if aborted records end the page, a marker stands for the last of them.
+func encodePage(from topiclog.Page, kept []kafkabatch.Stored, offset uint64, limit int) *page {
+	p := &page{next: offset, start: from.Start.Offset, highWaterMark: from.End.Offset}
+	size := 0
+	for _, b := range kept {
+		size += len(b.Batch)
+	}
+	p.batches = budget.NewBuffer(size)
+	events := from.Events
+	for _, b := range kept {
+		before := 0
+		for before < len(events) && events[before].Offset < b.Offset {
+			before++
+		}
+		if !p.addEvents(events[:before], limit) || !p.addStored(b, limit) {
+			return p
+		}
+		events = events[before:]
+	}
+	if p.addEvents(events, limit) && p.next < from.Next.Offset {
+		p.batches = records.AppendMarker(p.batches, from.Next.Offset-1)
+		p.next = from.Next.Offset
+	}
+	return p
+}
+
+// addEvents reports whether all events have fitted.
+func (p *page) addEvents(events []topiclog.Event, limit int) bool {
+	if len(events) == 0 {
+		return true
+	}
+	encoded, count := records.EncodeEvents(events, limit-len(p.batches))
+	if p.count > 0 && len(p.batches)+len(encoded) > limit {
+		return false
+	}
+	if cap(p.batches) == 0 {
+		p.batches = encoded
+	} else {
+		p.batches = append(p.batches, encoded...)
+		budget.Recycle(encoded)
+	}
+	p.count += count
+	p.next = events[count-1].Offset + 1
+	return count == len(events)
+}
+
+// addStored reports whether the batch has fitted.
+func (p *page) addStored(b kafkabatch.Stored, limit int) bool {
+	begin := len(p.batches)
+	if p.count > 0 && begin+len(b.Batch) > limit {
+		return false
+	}
+	p.batches = append(p.batches, b.Batch...)
+	// These overwrite the two fields of the header that a broker sets. The checksum covers neither.
+	kbin.AppendInt64(p.batches[:begin], int64(b.Offset))
+	kbin.AppendInt32(p.batches[:begin+records.LengthEnd], records.NoEpoch)
+	p.count += b.Count()
+	p.codec = max(p.codec, b.Codec())
+	p.next = b.Offset + uint64(b.Count())
+	return true
+}

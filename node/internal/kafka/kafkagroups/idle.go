@@ -1,0 +1,64 @@
+package kafkagroups
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"go.uber.org/zap"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkagroups/groupspb"
+)
+
+// A group becomes idle after [Retention] without a member or a commit. Kafka would delete it then, but our logs may keep
+// their records for ever, and a client that begins at the end would skip them. So an idle group stays until a review
+// finds that its offsets point at nothing, or that the cluster needs its room.
+
+// maxWithIdle is the number of groups above which idle ones go, the oldest first. It lies below the point at which the
+// limit of groups becomes a finding, so that forgotten groups never need an operator.
+const maxWithIdle = MaxGroups * 3 / 4
+
+// endRetention handles the reminder of a group without members.
+func (g group) endRetention() {
+	switch {
+	case len(g.Members) > 0:
+	case !g.exists() || offsetItems.Len(g.turn) == 0:
+		g.turn.Delete()
+	default:
+		g.IdleSinceMs = cmp.Or(g.IdleSinceMs, g.now())
+		g.turn.Remind(retentionReminder, Retention, &groupspb.RetentionOver{}) // its last offsets may go without a commit
+	}
+}
+
+// dropIfIdle refuses if the group has been used since the review has read it.
+func (g group) dropIfIdle(d *groupspb.DropIdle) Code {
+	if len(g.Members) > 0 || g.IdleSinceMs == 0 || g.IdleSinceMs != d.IdleSinceMs {
+		return NotEmpty
+	}
+	g.deleteAllButMark()
+	return 0
+}
+
+// idleGroup is a group as a review has found it.
+type idleGroup struct {
+	name    string
+	sinceMs int64
+}
+
+// splitForRoom sorts the idle groups by age. It returns those that must make room among total groups, and the others.
+func splitForRoom(idle []idleGroup, total int) (surplus, kept []idleGroup) {
+	slices.SortStableFunc(idle, func(a, b idleGroup) int { return cmp.Compare(a.sinceMs, b.sinceMs) })
+	count := min(max(total-maxWithIdle, 0), len(idle))
+	return idle[:count], idle[count:]
+}
+
+// dropIdle deletes groups. The next review tries again where that fails.
+func (c *Client) dropIdle(ctx context.Context, groups []idleGroup, reason string) {
+	for _, g := range groups {
+		if _, err := c.ask(ctx, g.name, &groupspb.DropIdle{IdleSinceMs: g.sinceMs}); err == nil {
+			log := actors.Of(c.system.Root).Log().Named("kafka")
+			log.Info("deleted an idle group", zap.String("group", g.name), zap.String("reason", reason))
+		}
+	}
+}

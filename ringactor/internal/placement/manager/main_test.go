@@ -1,9 +1,0 @@
-package manager
-
-import (
-	"testing"
-
-	"github.com/hupe1980/rivven-cluster/testkit/await"
-)
-
-func TestMain(m *testing.M) { await.Main(m) }
