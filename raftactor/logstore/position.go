@@ -14,8 +14,8 @@ import (
 // MaxGroupName is the length limit of group names, in bytes.
 const MaxGroupName = logbase.MaxGroupName
 
-// MaxEntryBytes is the size limit of an entry's data.
-const MaxEntryBytes = 64 << 20
+// maxEntryBytes is the size limit of an entry's data.
+const maxEntryBytes = 64 << 20
 
 // position is the state of a group's log without the entries. It turns writes into ops, and refuses writes that would leave a log that can't
 // be recovered.
@@ -204,8 +204,8 @@ func (p *position) entriesOp(w *GroupWrite) (op, string) {
 		if e.GetIndex() != first+uint64(i) || e.GetTerm() < term {
 			return op{}, fmt.Sprintf("entry %d of term %d, want entry %d of term %d or higher", e.GetIndex(), e.GetTerm(), first+uint64(i), term)
 		}
-		if len(e.GetData()) > MaxEntryBytes {
-			return op{}, fmt.Sprintf("entry %d has %d bytes, want at most %d", e.GetIndex(), len(e.GetData()), MaxEntryBytes)
+		if len(e.GetData()) > maxEntryBytes {
+			return op{}, fmt.Sprintf("entry %d has %d bytes, want at most %d", e.GetIndex(), len(e.GetData()), maxEntryBytes)
 		}
 		term = e.GetTerm()
 	}

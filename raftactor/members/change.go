@@ -14,14 +14,14 @@ import (
 
 // Limits of configurations and their changes.
 const (
-	ChangesMax  = 64  // in one configuration change
+	changesMax  = 64  // in one configuration change
 	ReplicasMax = 128 // in the configuration of a snapshot, which names some voters twice while it is a joint one
 )
 
 // DecodeChange decodes a configuration change and its context, and checks both. It returns false if they are damaged.
 func DecodeChange(data []byte) (*raftpb.ConfChangeV2, *wire.ChangeContext, bool) {
 	cc, cx := &raftpb.ConfChangeV2{}, &wire.ChangeContext{}
-	if proto.Unmarshal(data, cc) != nil || proto.Unmarshal(cc.GetContext(), cx) != nil || len(cc.GetChanges()) > ChangesMax {
+	if proto.Unmarshal(data, cc) != nil || proto.Unmarshal(cc.GetContext(), cx) != nil || len(cc.GetChanges()) > changesMax {
 		return nil, nil, false
 	}
 	if t := cc.GetTransition(); t < raftpb.ConfChangeTransitionAuto || t > raftpb.ConfChangeTransitionJointExplicit {

@@ -107,8 +107,8 @@ func (c *Configuration) Peers() []*consensus.Peer {
 // Change builds a configuration change and checks it against this configuration. RawNode accepts no second change before the first is applied, so the change
 // will be applied to the same configuration. origin and number identify the proposal.
 func (c *Configuration) Change(changes []*consensus.Change, origin, number uint64) (*raftpb.ConfChangeV2, error) {
-	if len(changes) == 0 || len(changes) > ChangesMax {
-		return nil, fmt.Errorf("%d changes: want 1 to %d", len(changes), ChangesMax)
+	if len(changes) == 0 || len(changes) > changesMax {
+		return nil, fmt.Errorf("%d changes: want 1 to %d", len(changes), changesMax)
 	}
 	cx := &wire.ChangeContext{Format: wire.EntryFormat, Origin: origin, Number: number}
 	for _, change := range changes {

@@ -63,8 +63,8 @@ var (
 	ErrNotFound = errors.New("snapshot not found")
 	// ErrChecksum: the data does not have the size or the checksum that the reference says.
 	ErrChecksum = errors.New("snapshot data has another size or checksum than its reference")
-	// ErrStalled: a transfer made no progress for Config.StallTimeout.
-	ErrStalled = errors.New("snapshot transfer stalled")
+	// errStalled: a transfer made no progress for Config.StallTimeout.
+	errStalled = errors.New("snapshot transfer stalled")
 	// ErrBusy: Config.MaxWaiting requests are waiting; send the request again later.
 	ErrBusy = errors.New("too many snapshot requests are waiting")
 	// ErrInterrupted: the snapshot actor stopped or was restarted before the request was done. For Send, the receiver may have the file.

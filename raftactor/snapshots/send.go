@@ -263,7 +263,7 @@ func (s *sender) checkProgress(ctx actor.Context) {
 	case s.progressed:
 		s.progressed, s.lastProgress = false, now
 	case now-s.lastProgress >= s.cfg.StallTimeout:
-		s.end(ctx, fmt.Errorf("%w: %d of %d bytes acknowledged, no progress for %s", ErrStalled, s.acked, s.ref.Size, now-s.lastProgress))
+		s.end(ctx, fmt.Errorf("%w: %d of %d bytes acknowledged, no progress for %s", errStalled, s.acked, s.ref.Size, now-s.lastProgress))
 		return
 	default:
 		s.offer(ctx)

@@ -281,7 +281,7 @@ func TestTransferWithoutProgressFails(t *testing.T) {
 	}
 	net.advance(5 * time.Second)
 	got := a.probe.Take()
-	if len(got) != 2 || !errors.Is(got[0].(*Sent).Err, ErrStalled) || got[1].(*Sent).Token != 2 {
+	if len(got) != 2 || !errors.Is(got[0].(*Sent).Err, errStalled) || got[1].(*Sent).Token != 2 {
 		t.Fatalf("got %v", got)
 	}
 	net.advance(3 * time.Minute)

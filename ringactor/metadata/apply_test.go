@@ -33,11 +33,11 @@ func TestNodes(t *testing.T) {
 	w.refused(ReasonStaleGeneration, &UpdateNode{NodeId: 2, Generation: 4, Drain: proto.Bool(false)})
 	w.refused(ReasonNotFound, &UpdateNode{NodeId: 9, Generation: 1})
 	w.refused(ReasonInvalid, &UpdateNode{NodeId: 1, Generation: 1, State: NodeState(7).Enum()})
-	w.refused(ReasonInvalid, &UpdateNode{NodeId: 1, Generation: 1, Weight: proto.Uint32(MaxNodeWeight + 1)})
+	w.refused(ReasonInvalid, &UpdateNode{NodeId: 1, Generation: 1, Weight: proto.Uint32(maxNodeWeight + 1)})
 	w.refused(ReasonInvalid, &RegisterNode{})
 	for _, spoil := range []func(*Node){
 		func(n *Node) { n.NodeId = 0 }, func(n *Node) { n.Replica = 0 }, func(n *Node) { n.Generation = 0 }, func(n *Node) { n.FeatureLevel = 0 },
-		func(n *Node) { n.Address = "" }, func(n *Node) { n.Name = "line\nbreak" }, func(n *Node) { n.Zone = strings.Repeat("z", MaxText+1) },
+		func(n *Node) { n.Address = "" }, func(n *Node) { n.Name = "line\nbreak" }, func(n *Node) { n.Zone = strings.Repeat("z", maxText+1) },
 	} {
 		n := node(4)
 		spoil(n)
@@ -71,7 +71,7 @@ func TestTopics(t *testing.T) {
 		f(c)
 		w.refused(reason, c)
 	}
-	for _, name := range []string{"", ".", "..", "a/b", "ä", "a b", strings.Repeat("x", MaxTopicName+1)} {
+	for _, name := range []string{"", ".", "..", "a/b", "ä", "a b", strings.Repeat("x", maxTopicName+1)} {
 		spoil(ReasonInvalid, func(c *CreateTopic) { c.Name = name })
 	}
 	spoil(ReasonInvalid, func(c *CreateTopic) { c.Id = nil })

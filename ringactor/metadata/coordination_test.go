@@ -92,9 +92,9 @@ func TestCoordinationAtTheLimitsOfACommand(t *testing.T) {
 	exists := &Condition{Type: Condition_EXISTS, Key: "k"}
 	text := func(n int) string { return strings.Repeat("x", n) }
 	for name, command := range map[string]func(over int) proto.Message{
-		"conditions": func(n int) proto.Message { return &Txn{Conditions: slices.Repeat([]*Condition{exists}, MaxTxnParts+n)} },
+		"conditions": func(n int) proto.Message { return &Txn{Conditions: slices.Repeat([]*Condition{exists}, maxTxnParts+n)} },
 		"operations": func(n int) proto.Message {
-			return doing(slices.Repeat([]*Operation{putting("k", "", 0)}, MaxTxnParts+n)...)
+			return doing(slices.Repeat([]*Operation{putting("k", "", 0)}, maxTxnParts+n)...)
 		},
 		"key":   func(n int) proto.Message { return doing(putting(text(MaxConfigKey+n), "", 0)) },
 		"value": func(n int) proto.Message { return doing(putting("k", text(MaxConfigValue+n), 0)) },
@@ -103,13 +103,13 @@ func TestCoordinationAtTheLimitsOfACommand(t *testing.T) {
 		},
 		"shortest lease": func(n int) proto.Message { return &GrantLease{TtlMs: uint32(1000 - n)} },
 		"longest lease":  func(n int) proto.Message { return &GrantLease{TtlMs: uint32(24*3600*1000 + n)} },
-		"name of lease":  func(n int) proto.Message { return &GrantLease{TtlMs: 1000, Name: text(MaxText + n)} },
+		"name of lease":  func(n int) proto.Message { return &GrantLease{TtlMs: 1000, Name: text(maxText + n)} },
 		"name of lock":   func(n int) proto.Message { return &AcquireLock{Lock: text(MaxConfigKey + n), Lease: lease, Limit: 1} },
 		"holders":        func(n int) proto.Message { return &AcquireLock{Lock: "a", Lease: lease, Limit: uint32(MaxHolders + n)} },
 		"value of claim": func(n int) proto.Message {
-			return &AcquireLock{Lock: "b", Lease: lease, Limit: 1, Value: make([]byte, MaxClaimValue+n)}
+			return &AcquireLock{Lock: "b", Lease: lease, Limit: 1, Value: make([]byte, maxClaimValue+n)}
 		},
-		"floor":       func(n int) proto.Message { return &RaiseTokens{Floor: MaxTokenFloor + uint64(n)} },
+		"floor":       func(n int) proto.Message { return &RaiseTokens{Floor: maxTokenFloor + uint64(n)} },
 		"kept leases": func(n int) proto.Message { return &KeepLeases{Keeper: 1, Expired: make([]uint64, MaxKeptLeases+n)} },
 	} {
 		w.must(command(0))
@@ -275,7 +275,7 @@ func TestExportOfLeasesIsChecked(t *testing.T) {
 		for i := range e.Claims {
 			e.Digest += recordHash(recordClaim, e.Claims[i]) - recordHash(recordClaim, good.Claims[i])
 		}
-		if _, err := StateFrom(e); !errors.Is(err, ErrSnapshot) {
+		if _, err := StateFrom(e); !errors.Is(err, errSnapshot) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 // Limits of the metadata. All replicas must have the same, so changing one requires a new feature level.
 const (
-	MaxTopicName       = 249
+	maxTopicName       = 249
 	MaxTopics          = 100_000
 	MaxPartitions      = 100_000   // of one topic
 	MaxPartitionsTotal = 2_000_000 // of all topics
@@ -20,8 +20,8 @@ const (
 	// that none blocks a replica for long.
 	PartitionsPerCommand = 2_000
 	MaxNodes             = 10_000
-	MaxNodeWeight        = placement.MaxWeight
-	MaxText              = 255 // bytes of a name, an address, a zone or a kind
+	maxNodeWeight        = placement.MaxWeight
+	maxText              = 255 // bytes of a name, an address, a zone or a kind
 	MaxConfigKey         = 256 // bytes
 	MaxConfigValue       = 64 << 10
 	MaxConfigKeys        = 100_000
@@ -30,9 +30,9 @@ const (
 	TopicIDSize          = 16     // bytes
 
 	MaxTopicSettings     = 32      // of one topic
-	MaxTopicSettingKey   = 128     // bytes
+	maxTopicSettingKey   = 128     // bytes
 	MaxTopicSettingValue = 1 << 10 // bytes
-	MaxTopicSettingBytes = 4 << 10 // of all keys and values of one topic
+	maxTopicSettingBytes = 4 << 10 // of all keys and values of one topic
 
 	MaxKindName            = 64    // bytes; the name of a partition's group is that of the kind and two numbers
 	MaxKinds               = 1_000 // of apps; the runtime may have as many of its own
@@ -42,24 +42,24 @@ const (
 	MaxNodeKinds           = 64       // that a node runs below LevelManyKinds
 	maxAcceptedTypes       = 64 << 10 // bytes of one kind
 
-	MaxTxnParts   = 128       // conditions of a transaction, and operations
+	maxTxnParts   = 128       // conditions of a transaction, and operations
 	MaxTxnBytes   = 512 << 10 // of its keys and values
 	MinLeaseTTL   = time.Second
 	MaxLeaseTTL   = 24 * time.Hour
 	MaxLeases     = 100_000
 	MaxKeptLeases = 1_000   // in one KeepLeases
 	MaxHolders    = 1_000   // of one lock
-	MaxLockClaims = 10_000  // holders and waiters of one lock
-	MaxClaims     = 100_000 // of all locks
-	MaxClaimValue = 1 << 10 // bytes
-	// MaxTokenFloor leaves 2⁴⁸ tokens that every reader of JSON can represent.
-	MaxTokenFloor = 1<<53 - 1<<48
+	maxLockClaims = 10_000  // holders and waiters of one lock
+	maxClaims     = 100_000 // of all locks
+	maxClaimValue = 1 << 10 // bytes
+	// maxTokenFloor leaves 2⁴⁸ tokens that every reader of JSON can represent.
+	maxTokenFloor = 1<<53 - 1<<48
 )
 
 // ValidTopicName returns an error unless a name is valid for a topic: 1 to 249 of a-z, A-Z, 0-9, dot, underscore and dash, but not "." or "..".
 func ValidTopicName(topic string) error {
-	if len(topic) == 0 || len(topic) > MaxTopicName {
-		return refuse(ReasonInvalid, "topic name has %d bytes, want 1 to %d", len(topic), MaxTopicName)
+	if len(topic) == 0 || len(topic) > maxTopicName {
+		return refuse(ReasonInvalid, "topic name has %d bytes, want 1 to %d", len(topic), maxTopicName)
 	}
 	if topic == "." || topic == ".." {
 		return refuse(ReasonInvalid, "topic name %q is reserved, choose another", topic)
@@ -99,8 +99,8 @@ func ValidConfigKey(key string) error {
 }
 
 func checkText(what, text string, required bool) error {
-	if len(text) > MaxText || required && text == "" {
-		return refuse(ReasonInvalid, "%s has %d bytes, want at most %d", what, len(text), MaxText)
+	if len(text) > maxText || required && text == "" {
+		return refuse(ReasonInvalid, "%s has %d bytes, want at most %d", what, len(text), maxText)
 	}
 	return checkPrintable(what, text)
 }

@@ -24,8 +24,8 @@ func TestStateAtItsLimits(t *testing.T) {
 		"nodes":            {MaxNodes - 1, func(i uint64) proto.Message { return &RegisterNode{Node: node(i + 2)} }},
 		"keys":             {MaxConfigKeys, func(i uint64) proto.Message { return &SetConfig{Key: fmt.Sprint(i)} }},
 		"leases":           {MaxLeases - 1, func(uint64) proto.Message { return &GrantLease{TtlMs: 1000} }},
-		"claims":           {MaxClaims, func(i uint64) proto.Message { return &AcquireLock{Lock: fmt.Sprint(i), Lease: 1001, Limit: 1} }},
-		"claims of a lock": {MaxLockClaims, func(i uint64) proto.Message { return &AcquireLock{Lock: "a", Lease: 1001, Number: i, Limit: 1} }},
+		"claims":           {maxClaims, func(i uint64) proto.Message { return &AcquireLock{Lock: fmt.Sprint(i), Lease: 1001, Limit: 1} }},
+		"claims of a lock": {maxLockClaims, func(i uint64) proto.Message { return &AcquireLock{Lock: "a", Lease: 1001, Number: i, Limit: 1} }},
 		"kinds": {MaxKinds, func(i uint64) proto.Message {
 			return &CreateKind{
 				Name: fmt.Sprint(i), Type: KindMachine, ReplicationFactor: 1,

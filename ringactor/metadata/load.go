@@ -32,7 +32,7 @@ func faultIn(typ byte, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("%w: record of type %d: %w", ErrSnapshot, typ, err)
+	return fmt.Errorf("%w: record of type %d: %w", errSnapshot, typ, err)
 }
 
 // checkRecord checks that a record has no fields of a newer version and that its key is higher than the last one.
@@ -140,11 +140,11 @@ func (l *loader) finish(end *SnapshotEnd) (State, error) {
 // verify compares the state with the counts and the digest at the snapshot's end.
 func (l *loader) verify(want *SnapshotEnd) error {
 	if consensus.HasUnknownFields(want) {
-		return fmt.Errorf("%w: the last record has fields of a newer version", ErrSnapshot)
+		return fmt.Errorf("%w: the last record has fields of a newer version", errSnapshot)
 	}
 	l.state.epochFloor = want.GetEpochFloor()
 	if got := l.state.snapshotEnd(); !proto.Equal(got, want) {
-		return fmt.Errorf("%w: it contains %v, the last record says %v", ErrSnapshot, got, want)
+		return fmt.Errorf("%w: it contains %v, the last record says %v", errSnapshot, got, want)
 	}
 	for _, t := range treeOf(l.state.topics).All() {
 		want := t.Partitions
@@ -152,12 +152,12 @@ func (l *loader) verify(want *SnapshotEnd) error {
 			want = t.Assigned
 		}
 		if n := len(slices.Collect(l.state.partitionRecords(t.Name))); n != int(want) {
-			return fmt.Errorf("%w: topic %q has %d of its %d partitions", ErrSnapshot, t.Name, n, want)
+			return fmt.Errorf("%w: topic %q has %d of its %d partitions", errSnapshot, t.Name, n, want)
 		}
 	}
 	for k := range l.state.Kinds() {
 		if !l.state.hasEachKeyOnce(k) {
-			return fmt.Errorf("%w: kind %q lacks some of its partitions, or has too many", ErrSnapshot, k.Name)
+			return fmt.Errorf("%w: kind %q lacks some of its partitions, or has too many", errSnapshot, k.Name)
 		}
 	}
 	return l.verifyLeasedKeys()

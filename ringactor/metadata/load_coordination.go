@@ -33,8 +33,8 @@ func (s *draft) loadClaim(c *Claim) error {
 		return refuse(ReasonInvalid, "lock %q has ticket %d with token %d, which were never given out", c.Lock, c.Ticket, c.Token)
 	case first != nil && first.Limit != c.Limit, (c.Token != 0) != (before < int(c.Limit)):
 		return refuse(ReasonInvalid, "the holders of lock %q are not the first %d of its queue", c.Lock, c.Limit)
-	case before >= MaxLockClaims:
-		return refuse(ReasonLimit, "more than %d claims of lock %q", MaxLockClaims, c.Lock)
+	case before >= maxLockClaims:
+		return refuse(ReasonLimit, "more than %d claims of lock %q", maxLockClaims, c.Lock)
 	}
 	s.addClaim(c)
 	return nil
@@ -44,7 +44,7 @@ func (s *draft) loadClaim(c *Claim) error {
 func (l *loader) verifyLeasedKeys() error {
 	for k := range treeOf(l.state.leasedKeys).All() {
 		if l.state.Lease(k.lease) == nil {
-			return fmt.Errorf("%w: key %q belongs to lease %d, which does not exist", ErrSnapshot, k.name, k.lease)
+			return fmt.Errorf("%w: key %q belongs to lease %d, which does not exist", errSnapshot, k.name, k.lease)
 		}
 	}
 	return nil

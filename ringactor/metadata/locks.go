@@ -111,8 +111,8 @@ func (c *AcquireLock) validate() error {
 	switch {
 	case c.GetLimit() < 1 || c.GetLimit() > MaxHolders:
 		return refuse(ReasonInvalid, "a lock can't have %d holders, want 1 to %d", c.GetLimit(), MaxHolders)
-	case len(c.GetValue()) > MaxClaimValue:
-		return refuse(ReasonInvalid, "the value of the claim has %d bytes, want at most %d", len(c.GetValue()), MaxClaimValue)
+	case len(c.GetValue()) > maxClaimValue:
+		return refuse(ReasonInvalid, "the value of the claim has %d bytes, want at most %d", len(c.GetValue()), maxClaimValue)
 	}
 	return ValidLockName(c.GetLock())
 }
@@ -133,9 +133,9 @@ func (s *transition) acquireLock(c *AcquireLock) (proto.Message, error) {
 		return nil, refuse(ReasonReleased, "lease %d has released claim %d: use a number above it, not %d", c.Lease, lease.Released, c.Number)
 	case c.Try && length >= int(c.Limit):
 		return nil, refuse(ReasonLocked, "lock %q is held", c.Lock)
-	case length >= MaxLockClaims:
+	case length >= maxLockClaims:
 		return nil, refuse(ReasonLimit, "lock %q has %d holders and waiters, which is the limit", c.Lock, length)
-	case treeOf(s.claims).Len() >= MaxClaims:
+	case treeOf(s.claims).Len() >= maxClaims:
 		return nil, refuse(ReasonLimit, "the locks have %d holders and waiters, which is the limit", treeOf(s.claims).Len())
 	}
 	ticket := s.nextToken()

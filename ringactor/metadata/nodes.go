@@ -39,8 +39,8 @@ func checkNode(n *Node, manyKinds bool) error {
 	switch {
 	case n.NodeId == 0 || n.Replica == 0 || n.Generation == 0:
 		return refuse(ReasonInvalid, "node %d has replica id %d and generation %d, none may be 0", n.NodeId, n.Replica, n.Generation)
-	case n.Weight > MaxNodeWeight:
-		return refuse(ReasonInvalid, "node %d has weight %d, want 0 to %d", n.NodeId, n.Weight, MaxNodeWeight)
+	case n.Weight > maxNodeWeight:
+		return refuse(ReasonInvalid, "node %d has weight %d, want 0 to %d", n.NodeId, n.Weight, maxNodeWeight)
 	case n.FeatureLevel == 0:
 		return refuse(ReasonInvalid, "node %d has no feature level", n.NodeId)
 	case n.State < NodeAlive || n.State > NodeLeft:

@@ -16,8 +16,8 @@ const (
 	maxRecord = MaxConfigValue + 4<<10
 )
 
-// ErrSnapshot is wrapped by the errors of a snapshot or export that is damaged or of another version.
-var ErrSnapshot = records.ErrInvalid
+// errSnapshot is wrapped by the errors of a snapshot or export that is damaged or of another version.
+var errSnapshot = records.ErrInvalid
 
 // WriteTo writes the state as a snapshot. Equal states have equal snapshots.
 func (s State) WriteTo(w io.Writer) (int64, error) {
@@ -37,7 +37,7 @@ func (s State) snapshotEnd() *SnapshotEnd {
 	}
 }
 
-// ReadState reads a snapshot. It checks the checksum, the order, the counts, the digest and the rules for each record. Errors wrap [ErrSnapshot], or are the reader's own.
+// ReadState reads a snapshot. It checks the checksum, the order, the counts, the digest and the rules for each record. Errors wrap errSnapshot, or are the reader's own.
 func ReadState(r io.Reader) (State, error) {
 	in, err := records.NewReader(r, snapshotMagic, snapshotVersion, maxRecord)
 	if err != nil {

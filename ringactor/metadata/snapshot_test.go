@@ -74,29 +74,29 @@ func TestEveryDamagedByteIsDetected(t *testing.T) {
 		for _, flip := range []byte{1, 0x80} {
 			bad := bytes.Clone(good)
 			bad[i] ^= flip
-			if _, err := ReadState(bytes.NewReader(bad)); !errors.Is(err, ErrSnapshot) {
+			if _, err := ReadState(bytes.NewReader(bad)); !errors.Is(err, errSnapshot) {
 				t.Fatalf("byte %d flipped by %#x: %v", i, flip, err)
 			}
 		}
-		if _, err := ReadState(bytes.NewReader(good[:i])); !errors.Is(err, ErrSnapshot) {
+		if _, err := ReadState(bytes.NewReader(good[:i])); !errors.Is(err, errSnapshot) {
 			t.Fatalf("cut off at %d: %v", i, err)
 		}
 	}
-	if _, err := ReadState(bytes.NewReader(append(bytes.Clone(good), 0))); !errors.Is(err, ErrSnapshot) {
+	if _, err := ReadState(bytes.NewReader(append(bytes.Clone(good), 0))); !errors.Is(err, errSnapshot) {
 		t.Errorf("bytes after the end: %v", err)
 	}
 }
 
 func TestFailedRestoreKeepsTheState(t *testing.T) {
 	m := &Machine{state: sample(t)}
-	if err := m.Restore(bytes.NewReader([]byte("RVMD"))); !errors.Is(err, ErrSnapshot) {
+	if err := m.Restore(bytes.NewReader([]byte("RVMD"))); !errors.Is(err, errSnapshot) {
 		t.Errorf("restore of nothing: %v", err)
 	}
 	if !m.State().Equal(sample(t)) {
 		t.Error("a failed restore changed the state")
 	}
 	broken := errors.New("disk fell off")
-	if err := m.Restore(io.MultiReader(bytes.NewReader(written(t, sample(t))[:20]), failing{broken})); !errors.Is(err, broken) || errors.Is(err, ErrSnapshot) {
+	if err := m.Restore(io.MultiReader(bytes.NewReader(written(t, sample(t))[:20]), failing{broken})); !errors.Is(err, broken) || errors.Is(err, errSnapshot) {
 		t.Errorf("an I/O error reads as %v", err)
 	}
 	if _, err := m.State().WriteTo(failing{broken}); !errors.Is(err, broken) {
@@ -152,7 +152,7 @@ func TestExportIsChecked(t *testing.T) {
 	} {
 		bad := proto.CloneOf(good)
 		spoil(bad)
-		if _, err := StateFrom(bad); !errors.Is(err, ErrSnapshot) {
+		if _, err := StateFrom(bad); !errors.Is(err, errSnapshot) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -78,7 +78,7 @@ func TestSnapshotWhoseKeysHaveNoPartitionOrTwoIsRefused(t *testing.T) {
 		p := proto.CloneOf(s.KindPartition("cart", 0))
 		damage(p)
 		s.putKindPartition(p)
-		if _, err := ReadState(bytes.NewReader(written(t, s.State))); !errors.Is(err, ErrSnapshot) {
+		if _, err := ReadState(bytes.NewReader(written(t, s.State))); !errors.Is(err, errSnapshot) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

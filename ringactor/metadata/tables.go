@@ -37,7 +37,7 @@ var tables = []table{
 	declare(recordLease, MaxLeases, "leases", (*draft).loadLease,
 		State.Leases,
 		func(e *Export) *[]*Lease { return &e.Leases }),
-	declare(recordClaim, MaxClaims, "claims", (*draft).loadClaim,
+	declare(recordClaim, maxClaims, "claims", (*draft).loadClaim,
 		func(s State) iter.Seq[*Claim] { return values(treeOf(s.claims).All()) },
 		func(e *Export) *[]*Claim { return &e.Claims }),
 	declare(recordDeletedTopic, MaxTopics, "deleted topics", (*draft).loadDeletedTopic,

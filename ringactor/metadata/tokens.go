@@ -23,7 +23,7 @@ func (s *draft) putCoordination(c *Coordination) {
 // takes fewer than one token per microsecond, so the tokens of a history that a restore has undone
 // are below the clock.
 func NewEpoch(cluster string, now time.Time) *BeginEpoch {
-	return &BeginEpoch{Cluster: cluster, Floor: uint64(min(max(now.UnixMicro(), 0), MaxTokenFloor))}
+	return &BeginEpoch{Cluster: cluster, Floor: uint64(min(max(now.UnixMicro(), 0), maxTokenFloor))}
 }
 
 func (c *BeginEpoch) validate() error {
@@ -36,8 +36,8 @@ func (c *BeginEpoch) validate() error {
 func (c *RaiseTokens) validate() error { return checkFloor(c.GetFloor()) }
 
 func checkFloor(floor uint64) error {
-	if floor > MaxTokenFloor {
-		return refuse(ReasonInvalid, "the floor of tokens is %d, want at most %d", floor, uint64(MaxTokenFloor))
+	if floor > maxTokenFloor {
+		return refuse(ReasonInvalid, "the floor of tokens is %d, want at most %d", floor, uint64(maxTokenFloor))
 	}
 	return nil
 }

@@ -176,7 +176,7 @@ func (e edit) open(from *Node, r *ReplicaReport) {
 	}
 	c.Generation, c.Sequence, c.Closed = from.Generation, r.Sequence, false
 	c.Held = c.Held || e.t.IsBeyondRecovery(p, r.End)
-	if stored := min(r.End.GetEpoch(), MaxTokenFloor); stored > p.LeaderEpoch {
+	if stored := min(r.End.GetEpoch(), maxTokenFloor); stored > p.LeaderEpoch {
 		// The metadata has gone back in time, and so has the clock. The epochs in a log must never fall.
 		p.LeaderEpoch = stored
 		e.setLeader(0)

@@ -13,8 +13,8 @@ func (c *Txn) validate() error {
 	switch {
 	case len(conditions)+len(operations) == 0:
 		return refuse(ReasonInvalid, "the transaction has no condition and no operation")
-	case len(conditions) > MaxTxnParts || len(operations) > MaxTxnParts:
-		return refuse(ReasonInvalid, "the transaction has %d conditions and %d operations, want at most %d of each", len(conditions), len(operations), MaxTxnParts)
+	case len(conditions) > maxTxnParts || len(operations) > maxTxnParts:
+		return refuse(ReasonInvalid, "the transaction has %d conditions and %d operations, want at most %d of each", len(conditions), len(operations), maxTxnParts)
 	}
 	size := 0
 	for i, x := range conditions {

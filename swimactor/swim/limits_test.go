@@ -60,8 +60,8 @@ func TestTagLimits(t *testing.T) {
 		ok   bool
 	}{
 		{"none", nil, true},
-		{"full", map[string]string{"k": strings.Repeat("v", TagsBytesMax-1)}, true},
-		{"too long", map[string]string{"k": strings.Repeat("v", TagsBytesMax)}, false},
+		{"full", map[string]string{"k": strings.Repeat("v", tagsBytesMax-1)}, true},
+		{"too long", map[string]string{"k": strings.Repeat("v", tagsBytesMax)}, false},
 		{"empty key", map[string]string{"": "v"}, false},
 		{"too many", many, false},
 	} {

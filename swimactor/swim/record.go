@@ -36,7 +36,7 @@ func (s State) live() bool { return s == Alive || s == Suspect }
 
 // Limits of records and messages. Anything larger is refused.
 const (
-	TagsBytesMax      = 2048
+	tagsBytesMax      = 2048
 	tagsMax           = 64
 	nameBytesMax      = 128
 	addressBytesMax   = 261 // longest DNS name, colon, port, and slack
@@ -121,8 +121,8 @@ func ValidateTags(tags map[string]string) error {
 		}
 		bytes += len(k) + len(v)
 	}
-	if bytes > TagsBytesMax {
-		return fmt.Errorf("tags have %d bytes: at most %d are allowed", bytes, TagsBytesMax)
+	if bytes > tagsBytesMax {
+		return fmt.Errorf("tags have %d bytes: at most %d are allowed", bytes, tagsBytesMax)
 	}
 	return nil
 }

@@ -373,7 +373,7 @@ func (c *conn) datagram(b []byte) {
 	}
 	queueing := time.Duration(0)
 	if from != to {
-		if queueing = l.queueing(len(b), n.model, n.world.Now()); queueing > MaxQueueing {
+		if queueing = l.queueing(len(b), n.model, n.world.Now()); queueing > maxQueueing {
 			n.world.Count("datagram lost to a slow link")
 			return
 		}

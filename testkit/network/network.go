@@ -16,12 +16,12 @@ type Model struct {
 	Latency                     world.Dist
 	Loss, Dup, Reorder, Corrupt float64
 	// Bandwidth of a link in one direction, in bytes per second; 0 means no limit. What exceeds it queues up; datagrams that would wait for more
-	// than [MaxQueueing] are lost.
+	// than maxQueueing are lost.
 	Bandwidth int
 }
 
-// MaxQueueing is how long a datagram may wait for a slow link.
-const MaxQueueing = 100 * time.Millisecond
+// maxQueueing is how long a datagram may wait for a slow link.
+const maxQueueing = 100 * time.Millisecond
 
 // Network connects the nodes of a world, which are counted from 1.
 type Network struct {

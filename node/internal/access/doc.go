@@ -1,4 +1,4 @@
-// Package access is not for apps; it decides who may use the admin API of a node, and records what they do.
+// Package access decides who may use the admin API of a node, and records what they do.
 //
 //	tokens, err := access.OpenTokens("tokens", log)      // reads the file again when it changes
 //	principal, ok := tokens.Authenticate(bearerToken)

@@ -1,4 +1,4 @@
-// Package elections is not for apps; it decides when a replica campaigns. It counts time in ticks, and uses neither
+// Package elections decides when a replica campaigns. It counts time in ticks, and uses neither
 // RawNode nor the network.
 //
 // [Clock] turns time into ticks of RawNode, which end in an election timeout, and makes the timeouts longer while elections fail. If the leader's process has

@@ -1,3 +1,3 @@
-// Package meters is not for apps; it has the metrics of one replica of a group. [New] registers them; [Meters.Refuse]
+// Package meters has the metrics of one replica of a group. [New] registers them; [Meters.Refuse]
 // counts messages that were refused, by reason, and limits the log lines about them.
 package meters

@@ -1,4 +1,4 @@
-// Package peers is not for apps; it contains what a replica knows about the other replicas of its group: [Table] has their
+// Package peers contains what a replica knows about the other replicas of its group: [Table] has their
 // addresses and when they were last heard, [Lag] for how long they have been behind, and [Digests] whether their state is
 // the same.
 //

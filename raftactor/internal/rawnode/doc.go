@@ -1,3 +1,3 @@
-// Package rawnode is not for apps; it contains what RawNode of go.etcd.io/raft reads and writes: [Storage] shows it the
+// Package rawnode contains what RawNode of go.etcd.io/raft reads and writes: [Storage] shows it the
 // durable log of a group, and [NewLogger] returns its logger.
 package rawnode

@@ -1,4 +1,4 @@
-// Package readindex is not for apps; it keeps the linearizable reads of a replica in order until they can be answered, see
+// Package readindex keeps the linearizable reads of a replica in order until they can be answered, see
 // section 6.4 of Ongaro's dissertation on Raft.
 //
 // A read waits in a [Queue] three times: until the replica requests a read index from the leader, one for all reads that wait by then; until a quorum has confirmed

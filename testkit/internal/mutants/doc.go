@@ -1,4 +1,4 @@
-// Package mutants is not for apps; it tests the test kit: it contains known bugs, and the kit must find each of them.
+// Package mutants tests the test kit: it contains known bugs, and the kit must find each of them.
 //
 // A bug is a file under testdata. It describes what the bug breaks, and names the hunt that should find it (see [Mutant.Hunt]),
 // the invariants that may fail, and a budget of seeds and seconds. Then follow edits: a piece of a product file, which must occur there

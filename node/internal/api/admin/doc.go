@@ -1,4 +1,4 @@
-// Package admin is not for apps; it serves the HTTP API of a node: health, metrics, status, members, topics, Raft groups,
+// Package admin serves the HTTP API of a node: health, metrics, status, members, topics, Raft groups,
 // backups and the cluster's replicated configuration, as JSON. Package client declares the operations, and openapi.yaml is
 // generated from those declarations.
 //

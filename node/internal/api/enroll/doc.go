@@ -1,4 +1,4 @@
-// Package enroll is not for apps; it gives nodes their certificates through a running cluster, while the key of the
+// Package enroll gives nodes their certificates through a running cluster, while the key of the
 // certificate authority (CA) stays with the operator.
 //
 // A new machine needs a [JoinToken]. The operator's program issues the certificate, seals it with the token and leaves it with a node:

@@ -1,4 +1,4 @@
-// Package diagnose is not for apps; it turns what a node knows about its cluster into a diagnosis: what is wrong, and what
+// Package diagnose turns what a node knows about its cluster into a diagnosis: what is wrong, and what
 // the operator can do about it.
 //
 //	diagnosis := diagnose.Diagnose(facts)

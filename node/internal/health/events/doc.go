@@ -1,4 +1,4 @@
-// Package events is not for apps; it keeps what a node has seen happen in the cluster: for operators, for consoles, and
+// Package events keeps what a node has seen happen in the cluster: for operators, for consoles, and
 // for programs that watch the configuration.
 //
 // A [History] has two logs. [Props] makes the actor that fills them from the metadata group, the membership and the Raft groups of the

@@ -1,4 +1,4 @@
-// Package journal is not for apps; it is a redo journal: a preallocated file to which frames are appended, each of them
+// Package journal is a redo journal: a preallocated file to which frames are appended, each of them
 // durable after one sync.
 //
 //	file, err := journal.CreateFile(path, 16<<20) // once

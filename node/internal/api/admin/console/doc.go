@@ -1,4 +1,4 @@
-// Package console is not for apps; it serves the pages on which a browser shows an app's kinds, keys and runs, and the
+// Package console serves the pages on which a browser shows an app's kinds, keys and runs, and the
 // cluster that they run on.
 //
 //	handler = console.Handler(handler) // the page is at /, its files are below /console/
