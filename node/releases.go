@@ -75,17 +75,18 @@ func (r *root) judgeRelease(ctx actor.Context, m *membership.Member) {
 		return
 	}
 	ctx.Send(r.pid(actors.NameRemote), &remote.CheckReleases{})
-	if r.isNew && m.Up() && !r.seesThisRelease() {
+	if r.isNew && m.Up() && !r.seesRecentRelease() {
 		// An empty directory has no identity with which checkCluster could have asked.
 		r.node.fail(fmt.Errorf("node %d can't join a cluster in which node %d runs a release with feature level %d: "+
 			"upgrade all its nodes to the release with level %d first", r.node.cfg.ID, m.GetNodeId(), releases.LevelOf(m), featurelevel.Floor))
 	}
 }
 
-// seesThisRelease reports whether another member has been upgraded to this release or beyond.
-func (r *root) seesThisRelease() bool {
+// seesRecentRelease reports whether another member has a release that this one works with. The cluster is then no
+// old one, and a stray member that is too old is merely refused.
+func (r *root) seesRecentRelease() bool {
 	for id, m := range r.members {
-		if id != r.node.cfg.ID && releases.LevelOf(m) >= featurelevel.Latest {
+		if id != r.node.cfg.ID && releases.LevelOf(m) >= featurelevel.Floor {
 			return true
 		}
 	}

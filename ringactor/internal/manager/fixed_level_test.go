@@ -24,6 +24,7 @@ func TestTheWayBackEnds(t *testing.T) {
 		"after the last node":               {[]uint32{current, current}, current},
 		"an old log that is replayed":       {[]uint32{older, previous}, 0},
 		"an older cluster that was stopped": {[]uint32{current, older}, previous},
+		"a roll beside a forgotten node":    {[]uint32{current, previous, older}, 0},
 		"a later release":                   {[]uint32{current + 1}, current + 1},
 	} {
 		state := metadata.New().(*metadata.Machine).State()
