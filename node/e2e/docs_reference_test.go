@@ -133,7 +133,7 @@ func routesPage(t *testing.T) string {
 	}
 	var page strings.Builder
 	page.WriteString("# HTTP API\n\n" + api.Info.Description +
-		"\n[openapi.yaml](../../node/admin/openapi.yaml) has the bodies and answers. " +
+		"\n[openapi.yaml](../../node/internal/api/admin/openapi.yaml) has the bodies and answers. " +
 		"Package `node/client` is the client for Go.\n\n| route | parameters | meaning |\n|---|---|---|\n")
 	methods := []string{"GET", "PUT", "POST", "PATCH", "DELETE"}
 	for _, path := range slices.Sorted(maps.Keys(api.Paths)) {

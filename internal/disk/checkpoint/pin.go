@@ -149,6 +149,9 @@ func Pin(files Snapshots, ref *logbase.SnapshotRef) (*Pinned, error) {
 // Checkpoint returns what is pinned.
 func (p *Pinned) Checkpoint() *Checkpoint { return &p.pin.Checkpoint }
 
+// Snapshot returns the data of the pinned checkpoint's snapshot.
+func (p *Pinned) Snapshot() io.WriterTo { return p.pin }
+
 // WriteTemp is that of the checkpoint's store.
 func (p *Pinned) WriteTemp(ref logbase.SnapshotRef, data io.WriterTo) (*logbase.SnapshotRef, Temp, error) {
 	return p.pin.group.store.WriteTemp(ref, data)

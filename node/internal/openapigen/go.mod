@@ -13,6 +13,7 @@ require (
 	github.com/buger/jsonparser v1.1.2 // indirect
 	github.com/pb33f/ordered-map/v2 v2.3.1 // indirect
 	go.opentelemetry.io/otel v1.48.0 // indirect
+	golang.org/x/text v0.45.0 // indirect
 )
 
 replace github.com/hupe1980/rivven-cluster => ../../..
