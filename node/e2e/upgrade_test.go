@@ -21,7 +21,7 @@ import (
 // docs/operate/upgrades/README.md tells operators. Before the last one it takes a node back, which is possible
 // until then. A partition splits at each step. Callers write all the time: no request may fail, be lost or take
 // effect twice. Both programs start runs and advance those of the other, and no run may be parked or change its path.
-// The topic of the release's partition actors must have leaders at each step, and after a crash at the new feature level.
+// The topic of the release's partition actors must have leaders at each step, and after a crash at the end.
 // Each restarted node must lead a tracked topic with all the events that were acknowledged.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()

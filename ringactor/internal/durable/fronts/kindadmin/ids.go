@@ -22,7 +22,7 @@ const findAttempts = 3
 var activityIDPattern = regexp.MustCompile(`^[0-9a-f]{8}(-?[0-9a-f]{4}){4}[0-9a-f]{8}$`)
 
 // idPattern matches the older form of the ids of pending work: the partition and the record's present number, and for a
-// reminder also its clock (absolute or relative) and due time. Older leaders know only this form. It is also the only
+// reminder also its clock (absolute or relative) and due time. It is the only
 // id of a dead letter that reports the messages which a repair has lost.
 var idPattern = regexp.MustCompile(`^(\d+)-(\d+)(?:([ar])(-?\d+))?$`)
 
@@ -128,7 +128,7 @@ func (k *Kind) find(ctx context.Context, id string) (*protocol.PendingView, erro
 		if err != nil {
 			return nil, err
 		}
-		for _, view := range list.GetPending() { // an older leader ignores the id in the request, and lists all work
+		for _, view := range list.GetPending() {
 			if view.GetId() == id || view.GetActivityId() == id {
 				return view, nil
 			}

@@ -15,7 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
 )
 
-// This file says how a split copies and removes the types of records from the first releases. Older nodes depend on
+// This file says how a split copies and removes the types of records from the first releases. Stored logs have
 // this encoding, and the file doesn't grow: new types use plain tables, which walk.go and [changesOf] handle
 // generically.
 

@@ -33,7 +33,7 @@ type stage struct {
 const urgentStages = 3
 
 // stages lists every table that a split copies or sweeps. Only the tables of the first releases are named here, because
-// older nodes expect their records in fields of their own.
+// their records have fields of their own in an entry.
 var stages = sync.OnceValue(func() []stage {
 	all := []stage{
 		pendingStage(messages.KeptTable), // first, so that a sweep soon stops the activities of keys that have moved

@@ -10,8 +10,7 @@
 //	notes.Put(tx, &Note{Key: "order-7", Text: "leave it at the door"})
 //
 // Such a table is called plain: a log entry carries its changes as generic puts and deletes. The tables of the first
-// releases have a [Format] instead, and fields of their own in a log entry, because older nodes must go on applying
-// them.
+// releases have a [Format] instead, and fields of their own in a log entry, because stored logs have them there.
 //
 // Whatever reads a table panics with a *stored.Fault if the checkpoint below it can't be read.
 package store
