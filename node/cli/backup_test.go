@@ -54,14 +54,14 @@ func backupWithoutPartition(t *testing.T) []byte {
 	return out.Bytes()
 }
 
-// nodeWithoutKeys stands in for a node that lacks the route for the keys of backups.
-func nodeWithoutKeys(backup []byte, schedule *client.BackupStatus) *httptest.Server {
+// nodeWithoutKeys stands in for a node that has no keys for backups, in a cluster that may encrypt them.
+func nodeWithoutKeys(backup []byte, isEncrypted bool) *httptest.Server {
 	return httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case "/v1/backup":
 			_, _ = w.Write(backup)
-		case "/v1/status":
-			reply(w, http.StatusOK, client.Status{Backup: schedule})
+		case "/v1/backup/keys":
+			reply(w, http.StatusOK, client.BackupKeys{Encrypted: isEncrypted})
 		default:
 			reply(w, http.StatusNotFound, client.Error{Code: client.CodeNotFound, Message: "no such path"})
 		}
@@ -69,7 +69,7 @@ func nodeWithoutKeys(backup []byte, schedule *client.BackupStatus) *httptest.Ser
 }
 
 func TestBackupSaveRefusesPlainTextIfANodeCannotNameTheKeys(t *testing.T) {
-	server := nodeWithoutKeys(nil, &client.BackupStatus{Encrypted: true})
+	server := nodeWithoutKeys(nil, true)
 	defer server.Close()
 	_, stderr, exit := run(t, "backup", "save", filepath.Join(t.TempDir(), "backup"), "--server", server.URL)
 	if exit != cli.ExitUsage || !strings.Contains(stderr, "--encrypt-to") {
@@ -80,7 +80,7 @@ func TestBackupSaveRefusesPlainTextIfANodeCannotNameTheKeys(t *testing.T) {
 func TestCommandsNameAMissingPartition(t *testing.T) {
 	await.Medium(t)
 	backup := backupWithoutPartition(t)
-	earlierVersion := nodeWithoutKeys(backup, nil)
+	earlierVersion := nodeWithoutKeys(backup, false)
 	defer earlierVersion.Close()
 	p := &program{t, t.TempDir()}
 	p.must("tls", "ca", "create", "--out", filepath.Join(p.dir, "ca"))

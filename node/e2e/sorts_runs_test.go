@@ -68,7 +68,6 @@ func hasPhase(ctx context.Context, c *appCluster, i item, want workflow.Phase) e
 // detachedChild has a timeout, and a parent that has ended.
 var detachedChild = openWork{
 	begin: func(ctx context.Context, c *appCluster, i item) error {
-		// With an option, the start is refused until the leader knows the feature level.
 		_, err := errands.Using(workflow.Timeout(time.Hour)).Start(ctx, c.service(), i.key, struct{}{})
 		return err
 	},

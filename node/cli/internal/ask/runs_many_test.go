@@ -44,7 +44,7 @@ func TestRequestsForManyRunsUnderFaults(t *testing.T) {
 		"paused runs":    {client.Error{Code: client.CodeBusy, Reason: "paused"}, 100, time.Hour, runs - 100, 0},
 		"an outage":      {client.Error{Code: client.CodeUnreachable}, runs, time.Hour, 0, 61 * time.Second},
 		"a wrong token":  {client.Error{Code: client.CodeForbidden}, runs, time.Hour, 0, 0},
-		"an old cluster": {client.Error{Code: client.CodeUnavailable, Message: "it needs feature level 6"}, runs, time.Hour, 0, 0},
+		"an old cluster": {client.Error{Code: client.CodeUnavailable, Message: "it needs feature level 13"}, runs, time.Hour, 0, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			requests, ctx := runCommands{&command.Program{}}.newRunRequests(t.Context(), maxRunsAtOnce, time.Minute)

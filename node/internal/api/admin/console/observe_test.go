@@ -41,7 +41,6 @@ func TestInputsAttemptsStacksAndParentsInBrowser(t *testing.T) {
 		return "posted", nil
 	}, ringactor.Backoff(time.Millisecond, time.Millisecond))))
 	shop.Until("the child is parked", func() bool {
-		// The option keeps the run from starting before the feature level is known, when it would store no inputs.
 		_, _ = flow.Using(workflow.Timeout(time.Hour)).Start(t.Context(), shop.Node, oddKey, "")
 		status, _ := flow.Run(shop.Node, "<b>child").Status(t.Context())
 		return status.Phase == workflow.Parked
