@@ -51,7 +51,7 @@ var stacks = []stack{
 		"node/internal/kafka/wire | node/internal/kafka/records node/internal/kafka/cluster",
 		`node/internal/kafka/admin | node/internal/kafka/discovery | node/internal/kafka/fetch |
 		 node/internal/kafka/groups | node/internal/kafka/produce | node/internal/kafka/transactions`,
-		"node/kafka",
+		"node/kafka node/internal/kafka/kafkatest",
 	}},
 }
 

@@ -37,11 +37,15 @@ func TestManualShowsTheActorsOfARunningNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	var drawn []string
-	for _, link := range regexp.MustCompile(`<a href="([^"]+)">([^<]+)</a>`).FindAllStringSubmatch(string(page), -1) {
-		if _, err := os.Stat(filepath.Join(docs, link[1])); err != nil {
-			t.Errorf("the link of %s: %v", link[2], err)
+	// An actor's link comes first in its line, and the others are in descriptions.
+	links := regexp.MustCompile(`(\n|── )?<a href="([^"]+)">([^<]+)</a>`)
+	for _, link := range links.FindAllStringSubmatch(string(page), -1) {
+		if _, err := os.Stat(filepath.Join(docs, link[2])); err != nil {
+			t.Errorf("the link of %s: %v", link[3], err)
 		}
-		drawn = append(drawn, link[2])
+		if link[1] != "" {
+			drawn = append(drawn, link[3])
+		}
 	}
 	slices.Sort(drawn)
 

@@ -29,7 +29,8 @@ var exempt = []string{
 	"internal/disk/boltfile/**", "internal/disk/filesystem/**", "internal/disk/checkpoint/statefile/**", // behind logstore.Store and checkpoint.Disk
 	"internal/backups/bucket/directory.go", "internal/backups/bucket/outage.go", // behind bucket.Bucket
 	"raftactor/logstore/storetest/**", "ringactor/topiclog/storage/storagetest/**", // tests stores that do real I/O
-	"ringactor/internal/durable/replication/fixture/**", // keeps the states of tests in real files
+	"ringactor/internal/durable/serving/harness/oldstates/**", // reads the golden data of tests
+	"ringactor/internal/durable/replication/fixture/**",       // keeps the states of tests in real files
 	"testkit/run.go", "testkit/coverage.go", "testkit/real_timers.go", "testkit/world/real_timers.go", "testkit/parallel.go", "testkit/report.go", "testkit/node.go", "testkit/internal/soak/**", "testkit/internal/mutants/**", // start worlds, and measure them by the wall clock
 	"ringactor/internal/durable/fronts/gateway/**", "ringactor/internal/durable/fronts/kindadmin/**", "internal/web/incoming/**", "internal/pacing/fanout/wait.go", // run on the goroutines of an HTTP server
 	"ringactor/workflow/internal/journal/build.go",                                // simulations don't use the build
