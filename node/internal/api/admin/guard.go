@@ -154,6 +154,7 @@ type need struct {
 	scoped     bool   // in place of the role, one for prefixes will do
 	showsKeys  bool   // the answer has configuration keys, locks or leases, which are users' data
 	isProbe    bool   // a node without tokens serves it to every user
+	records    recordRight
 }
 
 // permissions translates the needs that concern a kind.
@@ -171,6 +172,8 @@ func (s *Server) needOf(r *http.Request) need {
 		return need{role: roleWithoutRoute(r), scoped: s.router.isScoped(r.URL.Path)}
 	case permissions[found.Needs] != 0:
 		return need{permission: permissions[found.Needs], kind: found.values["name"], revocable: found.Slow}
+	case found.Needs == operation.ConsumeTopic, found.Needs == operation.ProduceTopic:
+		return need{records: recordRight{need: found.Needs, topic: found.values["name"]}}
 	case found.Needs == operation.NoToken:
 		return need{}
 	case found.Probe:
@@ -201,6 +204,8 @@ func (n need) audited() bool { return n.role != access.ReadOnly && n.permission 
 func (n need) lacking(role access.Role) string {
 	keys, limited := role.Keys()
 	switch {
+	case n.records != recordRight{}:
+		return n.records.lacking(role)
 	case n.scoped && limited && (keys.Writable || n.role == access.ReadOnly):
 		return ""
 	case n.scoped && limited:

@@ -3446,6 +3446,36 @@ paths:
         '404': {$ref: '#/components/responses/Error'}
         '503': {$ref: '#/components/responses/Error'}
         '504': {$ref: '#/components/responses/Error'}
+  /v1/topics/{name}/partitions/{partition}/records/{offset}:
+    parameters:
+    - name: name
+      in: path
+      required: true
+      schema: {$ref: '#/components/schemas/TopicName'}
+    - name: partition
+      in: path
+      required: true
+      schema: {type: integer, minimum: 0}
+    - name: offset
+      in: path
+      required: true
+      schema: {type: integer, minimum: 0}
+    get:
+      operationId: getRecord
+      summary: Read one whole record of a log.
+      responses:
+        '200':
+          description: The record, of which nothing is cut.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Record'}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '404': {$ref: '#/components/responses/Error'}
+        '409': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+        '504': {$ref: '#/components/responses/Error'}
   /v1/topics/{name}/partitions/{partition}/replicas:
     parameters:
     - name: name
@@ -3501,6 +3531,66 @@ paths:
           content:
             application/json:
               schema: {$ref: '#/components/schemas/LogTrimmed'}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '404': {$ref: '#/components/responses/Error'}
+        '409': {$ref: '#/components/responses/Error'}
+        '413': {$ref: '#/components/responses/Error'}
+        '415': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+        '504': {$ref: '#/components/responses/Error'}
+  /v1/topics/{name}/records:
+    parameters:
+    - name: name
+      in: path
+      required: true
+      schema: {$ref: '#/components/schemas/TopicName'}
+    post:
+      operationId: writeRecords
+      summary: Append records to a log.
+      description: The records for one partition are stored together and in order, or not at all. If only some partitions have stored theirs, the error has the code unknown_outcome and names them.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/RecordWrite'}
+      responses:
+        '200':
+          description: All in-sync replicas have synced the records.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/RecordsWritten'}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '404': {$ref: '#/components/responses/Error'}
+        '409': {$ref: '#/components/responses/Error'}
+        '413': {$ref: '#/components/responses/Error'}
+        '415': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+        '504': {$ref: '#/components/responses/Error'}
+  /v1/topics/{name}/records/read:
+    parameters:
+    - name: name
+      in: path
+      required: true
+      schema: {$ref: '#/components/schemas/TopicName'}
+    post:
+      operationId: readRecords
+      summary: Read, search or follow the records of a log.
+      description: It changes nothing, and is a POST so that search terms stay out of URLs. One request works for about a second, so a page may be short or empty although more follow. Go on with its field next.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/RecordQuery'}
+      responses:
+        '200':
+          description: One page of records, and how far the read has come.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/RecordPage'}
         '400': {$ref: '#/components/responses/Error'}
         '401': {$ref: '#/components/responses/Error'}
         '403': {$ref: '#/components/responses/Error'}
@@ -4666,6 +4756,15 @@ components:
       type: object
       required: [key, bytes, items]
       description: KeySize is a key with the size of its encoded state, and the number of its items.
+    KeyValue:
+      properties:
+        key: {type: string}
+        key_base64: {type: string, contentEncoding: base64}
+        value: {type: string}
+        value_base64: {type: string, contentEncoding: base64}
+      additionalProperties: false
+      type: object
+      description: KeyValue is the key and the value of a record or of a header. Each is either text or base64, and null if both fields are missing. The node uses base64 for bytes that aren't UTF-8, or that contain a zero byte.
     Keys:
       properties:
         keys:
@@ -5118,6 +5217,20 @@ components:
       type: object
       required: [certificate]
       description: NewCertificate is a certificate to install, in DER.
+    NewRecord:
+      properties:
+        key: {type: string}
+        key_base64: {type: string, contentEncoding: base64}
+        value: {type: string}
+        value_base64: {type: string, contentEncoding: base64}
+        headers:
+          items: {$ref: '#/components/schemas/KeyValue'}
+          type: array
+        tombstone: {type: boolean, description: '`tombstone` must be set for a record without a value, because that deletes its key in a compacted topic.'}
+        partition: {type: integer, minimum: 0, description: '`partition` defaults to the one that the topic''s producers choose for the key. The records of a request that have neither go to one partition, which the node picks.'}
+      additionalProperties: false
+      type: object
+      description: NewRecord is a record to be written. A topic without log.records=true uses the key only to choose the partition, and refuses headers and tombstones.
     Next: {type: string, description: The parameter after for the next page. Absent on the last one.}
     Node:
       properties:
@@ -5667,6 +5780,99 @@ components:
       type: object
       required: [nodes]
       description: Reassignment says where the replicas of a topic's partition should be.
+    Record:
+      properties:
+        partition: {type: integer, minimum: 0}
+        offset: {type: integer, minimum: 0}
+        time: {type: string, format: date-time, description: When the leader stored it.}
+        produced_at: {type: string, format: date-time, description: 'The producer''s own time, if it gave one.'}
+        key: {type: string}
+        key_base64: {type: string, contentEncoding: base64}
+        value: {type: string}
+        value_base64: {type: string, contentEncoding: base64}
+        headers:
+          items: {$ref: '#/components/schemas/KeyValue'}
+          type: array
+        tombstone: {type: boolean, description: Its value is null.}
+        transaction:
+          type: string
+          enum: [committed, open, aborted, lost]
+          description: '`transaction` is missing unless the record was written in a transaction.'
+        value_size: {type: integer, description: '`value_size` is the size of the whole value in bytes.'}
+        cut: {type: boolean, description: '`cut` means that the key, the value or the headers aren''t whole.'}
+      type: object
+      required: [partition, offset, time, value_size]
+      description: Record is an event of a log. In a topic without log.records=true, it has only a value.
+    RecordPage:
+      properties:
+        records:
+          items: {$ref: '#/components/schemas/Record'}
+          type: array
+        next: {type: string, description: '`next` is the cursor for the next page. It is missing once the read is complete, unless that follows the log.'}
+        newer: {type: string, description: '`newer` is the cursor for the records after the newest one. Only the first page from the newest record has it.'}
+        total: {type: integer, minimum: 0, description: '`total` counts the offsets that the read covers on all its pages, and `remaining` those that are still to come. Compacted logs have fewer records than offsets.'}
+        remaining: {type: integer, minimum: 0, description: '`total` counts the offsets that the read covers on all its pages, and `remaining` those that are still to come. Compacted logs have fewer records than offsets.'}
+        scanned_bytes: {type: integer, description: '`scanned_bytes` is the size of the records that this request has looked at, without compression.'}
+        skipped:
+          items: {$ref: '#/components/schemas/SkippedRecords'}
+          type: array
+      type: object
+      required: [records, total, remaining, scanned_bytes]
+      description: RecordPage is the result of one request for records.
+    RecordPlace:
+      properties:
+        partition: {type: integer, minimum: 0}
+        offset: {type: integer, minimum: 0}
+      type: object
+      required: [partition, offset]
+      description: RecordPlace is where a record is stored.
+    RecordQuery:
+      properties:
+        from:
+          type: string
+          enum: [newest, oldest, end]
+        offset: {type: integer, minimum: 0, description: 'Needs `partition`, unless the topic has only one.'}
+        time: {type: string, format: date-time, description: Begin with the records that were stored at or after this time.}
+        partition: {type: integer, minimum: 0, description: '`partition` limits the read to one partition.'}
+        cursor: {type: string, description: '`cursor` is the field next or newer of an earlier page. It takes the place of `from`, `offset`, `time` and `partition`.'}
+        search: {$ref: '#/components/schemas/RecordSearch'}
+        limit: {type: integer, maximum: 500, minimum: 0, description: Default 50.}
+        whole: {type: boolean, description: Cut nothing.}
+        wait_ms: {type: integer, maximum: 5000, minimum: 0, description: '`wait_ms` makes a forward read follow the log. Once it has reached the end, it waits so long for new records. Without it, a read ends where the log ended at its first page.'}
+      additionalProperties: false
+      type: object
+      description: RecordQuery selects records. Set at most one of `from`, `offset` and `time`. Without any, the read begins with the newest record and goes back in time. All others go forward. The partitions are merged by the times of their records.
+    RecordSearch:
+      properties:
+        text: {type: string, description: 'At most 1,024 bytes that the record must contain.'}
+        text_base64: {type: string, contentEncoding: base64, description: 'In place of `text`, for bytes that aren''t UTF-8.'}
+        in:
+          type: string
+          enum: [key, value, headers]
+          description: 'Default: all parts.'
+        exact: {type: boolean, description: The text must be the whole key or value.}
+        ignore_case: {type: boolean}
+        tombstones: {type: boolean, description: Only records whose value is null.}
+      additionalProperties: false
+      type: object
+      description: RecordSearch keeps only some records. It looks at all their bytes, also at those that a page cuts off.
+    RecordWrite:
+      properties:
+        records:
+          items: {$ref: '#/components/schemas/NewRecord'}
+          type: array
+      additionalProperties: false
+      type: object
+      required: [records]
+      description: RecordWrite has up to 500 records, with up to 1 MiB in all.
+    RecordsWritten:
+      properties:
+        records:
+          items: {$ref: '#/components/schemas/RecordPlace'}
+          type: array
+      type: object
+      required: [records]
+      description: RecordsWritten says where records were stored, in the order of the request.
     Redundancy:
       properties:
         groups: {$ref: '#/components/schemas/GroupCounts'}
@@ -5799,6 +6005,16 @@ components:
       type: object
       required: [group, node, term, index, bytes]
       description: SetAsideCopy is a node's data of a group that a repair has replaced.
+    SkippedRecords:
+      properties:
+        partition: {type: integer, minimum: 0}
+        unavailable: {type: boolean, description: '`unavailable` means that the partition didn''t answer. This page and all that follow it leave it out.'}
+        from: {type: integer, minimum: 0}
+        to: {type: integer, minimum: 0, description: Exclusive.}
+        why: {type: string}
+      type: object
+      required: [partition, from, to, why]
+      description: SkippedRecords tells of records that a read had to leave out, because they are gone, damaged or out of reach.
     Split:
       properties:
         kind: {type: string}

@@ -83,6 +83,10 @@ const (
 	CallKind
 	ReadStates
 	AdministerKind
+
+	// These are the rights to the records of the topic {name}.
+	ConsumeTopic
+	ProduceTopic
 )
 
 // Parameter is a value in the path, the query or a header.

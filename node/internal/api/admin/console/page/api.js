@@ -68,9 +68,10 @@ export async function get(path, signal) {
 }
 
 // post asks for a change. A message to a key has a body, which is JSON text, and may have an id that makes it safe to repeat.
-export async function post(path, { body, id, timeout = requestTimeout } = {}) {
+export async function post(path, { body, id, timeout = requestTimeout, signal } = {}) {
   const headers = body ? { "Content-Type": "application/json", ...(id && { "Idempotency-Key": id }) } : {};
-  return jsonOf(await request(path, AbortSignal.timeout(timeout), headers, { method: "POST", body }));
+  const ended = AbortSignal.any([AbortSignal.timeout(timeout), signal].filter(Boolean));
+  return jsonOf(await request(path, ended, headers, { method: "POST", body }));
 }
 
 // attempt returns the answer of a request, or its error.

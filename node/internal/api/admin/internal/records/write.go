@@ -1,0 +1,133 @@
+package records
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"sync"
+
+	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
+)
+
+// Write appends records. It checks all of them first, so a bad record keeps the others from being stored.
+func (s *Service) Write(ctx context.Context, t Topic, in []client.NewRecord) (*client.RecordsWritten, error) {
+	records, err := convertAll(t, in)
+	if err != nil {
+		return nil, err
+	}
+	partitionOf, err := s.logs.Partitioner(ctx, t.Name)
+	if err != nil {
+		return nil, err
+	}
+	var keyless uint32
+	if len(t.Led) > 0 {
+		keyless = t.Led[rand.N(len(t.Led))]
+	}
+	out := &client.RecordsWritten{Records: make([]client.RecordPlace, len(records))}
+	batches := map[uint32][]topiclog.Record{}
+	for i, r := range records {
+		number := keyless
+		if in[i].Partition != nil {
+			number = *in[i].Partition
+		} else if r.Key != nil {
+			number = partitionOf(r.Key)
+		}
+		if !t.HasRecords {
+			r.Key = nil
+		}
+		out.Records[i] = client.RecordPlace{Partition: number, Offset: uint64(len(batches[number]))}
+		batches[number] = append(batches[number], r)
+	}
+	firsts, err := s.appendAll(ctx, t, batches)
+	if err != nil {
+		return nil, err
+	}
+	for i := range out.Records {
+		out.Records[i].Offset += firsts[out.Records[i].Partition]
+	}
+	return out, nil
+}
+
+// appendAll returns the offset of the first record in each partition.
+func (s *Service) appendAll(ctx context.Context, t Topic, batches map[uint32][]topiclog.Record) (map[uint32]uint64, error) {
+	var (
+		mu        sync.Mutex
+		appending sync.WaitGroup
+		faults    []error
+	)
+	firsts := map[uint32]uint64{}
+	for number, batch := range batches {
+		appending.Go(func() {
+			at, err := s.logs.AppendRecords(ctx, t.Name, number, nil, batch...)
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil {
+				faults = append(faults, err)
+			} else {
+				firsts[number] = at.Offset
+			}
+		})
+	}
+	appending.Wait()
+	if len(faults) > 0 && len(firsts) > 0 { // any other code would invite the caller to send them all again
+		return nil, fail(client.CodeUnknownOutcome, "the records for the partitions %v are stored, but others have failed: %v",
+			slices.Sorted(maps.Keys(firsts)), faults[0])
+	}
+	return firsts, errors.Join(faults...)
+}
+
+func convertAll(t Topic, in []client.NewRecord) ([]topiclog.Record, error) {
+	if len(in) == 0 || len(in) > client.MaxRecords {
+		return nil, invalid("there are %d records, want 1 to %d", len(in), client.MaxRecords)
+	}
+	records := make([]topiclog.Record, len(in))
+	for i := range in {
+		if err := t.checkPartition(in[i].Partition); err != nil {
+			return nil, err
+		}
+		var err error
+		if records[i], err = convert(t, &in[i]); err != nil {
+			return nil, invalid("record %d %v: nothing was stored", i+1, err)
+		}
+	}
+	if parts, err := (topiclog.Raw{}).Split(records); err != nil || len(parts) > 1 {
+		return nil, fail(client.CodeTooLarge, "the records have more than 1 MiB: nothing was stored")
+	}
+	return records, nil
+}
+
+// convert returns errors that continue the words "record 1".
+func convert(t Topic, in *client.NewRecord) (topiclog.Record, error) {
+	r := topiclog.Record{Key: in.KeyBytes(), Data: in.ValueBytes()}
+	err := checkForms(in.KeyValue)
+	for _, h := range in.Headers {
+		err = cmp.Or(err, checkForms(h))
+		if h.KeyBytes() == nil {
+			return r, errors.New("has a header without a key")
+		}
+		r.Headers = append(r.Headers, topiclog.Header{Key: string(h.KeyBytes()), Value: h.ValueBytes()})
+	}
+	switch {
+	case err != nil:
+		return r, err
+	case in.Tombstone == (r.Data != nil):
+		return r, errors.New("needs either a value or tombstone")
+	case t.NeedsKeys && r.Key == nil:
+		return r, fmt.Errorf("has no key, but topic %q is compacted", t.Name)
+	case !t.HasRecords && (in.Tombstone || len(r.Headers) > 0):
+		return r, fmt.Errorf("has headers or is a tombstone, but topic %q was created without log.records=true", t.Name)
+	}
+	return r, nil
+}
+
+func checkForms(kv client.KeyValue) error {
+	if kv.Key != nil && kv.KeyBase64 != nil || kv.Value != nil && kv.ValueBase64 != nil {
+		return errors.New("has a key or a value both as text and as base64")
+	}
+	return nil
+}
