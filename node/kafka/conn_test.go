@@ -35,6 +35,8 @@ type noNode struct{ kafkalink.Node }
 
 func (noNode) Topics() *topic.Client { return nil }
 
+func (noNode) ClusterID() string { return "" }
+
 const testToken = "a-token-without-any-rights"
 
 func testTokens(t testing.TB) *access.Tokens {
