@@ -40,8 +40,8 @@ func TestEveryFieldReachesTheManager(t *testing.T) {
 		for field := range from.Fields() {
 			_, passed := to.Type().FieldByNameFunc(func(name string) bool { return strings.EqualFold(name, field.Name) })
 			// The manager doesn't need the first six, and has the last in Topics.
-			// It gets the options of servers through Open and Faults.
-			isOption := slices.Contains([]string{"ordinary", "idRetention", "settings", "agent"}, field.Name)
+			// It gets the options of servers through Open and Faults, and the ledger among its kinds.
+			isOption := slices.Contains([]string{"ordinary", "idRetention", "settings", "agent", "Ledger"}, field.Name)
 			if !passed && !isOption && !slices.Contains([]string{"handler", "exposed", "decoder", "hasMethod", "describePlain", "isBareWorkflow", "replicas"}, field.Name) {
 				t.Errorf("the manager lacks %v.%s", from, field.Name)
 			}
