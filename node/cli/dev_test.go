@@ -109,7 +109,7 @@ func (c *devCluster) dev(command, wantRunning string) {
 	if running != wantRunning || len(list.Nodes) != 3 || list.Nodes[0].Admin != c.admin {
 		c.Fatalf("after dev %s: %+v, want %q running", command, list, wantRunning)
 	}
-	if strings.HasPrefix(command, "restart") {
+	if strings.Contains(command, "start") {
 		c.awaitServe()
 	}
 }
@@ -195,7 +195,8 @@ func TestDevLetsUsersBreakNodes(t *testing.T) {
 		t.Errorf("the console is gone: %s", page)
 	}
 	c.dev("restart 2", "2")
-	c.dev("restart 3", "23")
+	c.dev("start 2", "2") // as the finding about a node that is down advises
+	c.dev("start 3", "23")
 	c.add(2)
 
 	if exit := c.interrupt(); exit != cli.ExitOK || !strings.Contains(c.out.String(), "node 1 was killed\n") {

@@ -63,6 +63,24 @@ func TestKafkaGroupsAreShownAndReset(t *testing.T) {
 	expect("consumers list", 0, "new Empty 0 0 -")
 }
 
+func TestLagIsNotExactWhileAPartitionHasNoCommit(t *testing.T) {
+	shop := shoptest.StartWithTeams(t)
+	t.Setenv("RIVVEN_TOKEN", shoptest.EuropeToken)
+	t.Setenv("RIVVEN_SERVER", shop.AdminAddress())
+	out, messages, exit := run(t, "consumers", "list")
+	for _, text := range []string{"eu-billing Empty 0 at least 272 eu.orders", "in 1 partition with records: eu.orders/2"} {
+		if exit != 0 || !strings.Contains(strings.Join(strings.Fields(out), " "), text) || strings.Contains(out, shoptest.Secret) {
+			t.Errorf("exit %d, want %q and only the team's groups\n%s%s", exit, text, out, messages)
+		}
+	}
+
+	shop.Commit("eu-billing", "eu.orders", 272)
+	shop.Deploy(shoptest.KafkaKinds()...) // a new tracker measures at once
+	shop.Until("the metric leaves the partition out", func() bool {
+		return strings.Contains(metricsOf(t, shop), `rivven_kafka_group_lag_events{group="eu-billing"} 0`)
+	})
+}
+
 func TestAccessCheckNamesWhatATokenDoesNotCover(t *testing.T) {
 	shop := shoptest.StartWithKafkaGroups(t)
 	t.Setenv("RIVVEN_TOKEN", shoptest.AdminToken)

@@ -1,6 +1,9 @@
 package client
 
-import "context"
+import (
+	"context"
+	"time"
+)
 
 // KafkaGroups is the list of the consumer groups of Kafka's clients.
 type KafkaGroups struct {
@@ -22,8 +25,16 @@ type KafkaGroup struct {
 	Lag uint64 `json:"lag"`
 	// Unknown counts the partitions whose lag isn't known, because their logs haven't answered or because they are uncommitted.
 	Unknown int `json:"unknown"`
-	// Uncommitted counts those of them that have a member and events, but no offset yet.
+	// Uncommitted counts those of them that have events, but no offset yet. The group may begin at their start or at their end.
 	Uncommitted int `json:"uncommitted,omitempty"`
+	// TopicLags divides Lag, Unknown and Uncommitted among the Topics.
+	TopicLags []KafkaTopicLag `json:"topic_lags,omitempty"`
+	// LastCommit is when a commit last changed one of its offsets, if that is known.
+	LastCommit time.Time `json:"last_commit,omitzero"`
+	// LagPerSecond says how fast the lag has grown in about the last minute. It is negative while the group catches up.
+	LagPerSecond float64 `json:"lag_per_second,omitempty"`
+	// StalledSince is set if the lag has grown at least 30 seconds ago, and the group has committed nothing since.
+	StalledSince time.Time `json:"stalled_since,omitzero"`
 	// Problem says why nothing is known about the partitions.
 	Problem string `json:"problem,omitempty"`
 	// Stopped says why the group waits for a reset after a restore.
@@ -31,6 +42,24 @@ type KafkaGroup struct {
 
 	Members    []KafkaMember         `json:"members,omitempty"`
 	Partitions []KafkaGroupPartition `json:"partitions,omitempty"`
+	// History has the lag of about the last ten minutes, the oldest first. A list of groups leaves it out.
+	History []KafkaLagSample `json:"history,omitempty"`
+}
+
+// KafkaTopicLag is a consumer group's lag in one topic. For its figures, see [KafkaGroup].
+type KafkaTopicLag struct {
+	Topic       string `json:"topic"`
+	Lag         uint64 `json:"lag"`
+	Unknown     int    `json:"unknown,omitempty"`
+	Uncommitted int    `json:"uncommitted,omitempty"`
+	// FirstUncommitted has the numbers of up to ten of the uncommitted partitions.
+	FirstUncommitted []uint32 `json:"first_uncommitted,omitempty"`
+}
+
+// KafkaLagSample is a consumer group's lag at one time.
+type KafkaLagSample struct {
+	Time time.Time `json:"time"`
+	Lag  uint64    `json:"lag"`
 }
 
 // KafkaMember is a member of a consumer group. Its client has chosen all texts but the host.
@@ -50,6 +79,8 @@ type KafkaGroupPartition struct {
 	Offset *uint64 `json:"offset,omitempty"`
 	// Lag counts the events after the offset. It is nil without an offset, or if the log hasn't answered.
 	Lag *uint64 `json:"lag,omitempty"`
+	// Committed is when a commit last changed the offset, if that is known.
+	Committed time.Time `json:"committed,omitzero"`
 	// Member is the id of the member that the partition is assigned to. It is empty unless the group is stable.
 	Member string `json:"member,omitempty"`
 }

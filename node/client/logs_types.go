@@ -20,6 +20,33 @@ type LogSummary struct {
 	PerSecond LogRates `json:"per_second"`
 }
 
+// TopicSummaries is one page of the topics that match a search.
+type TopicSummaries struct {
+	Topics []TopicFigures `json:"topics"`
+	Total  int            `json:"total"` // on all pages
+	// Unanswered lists the nodes whose copies are missing from the figures.
+	Unanswered []uint64 `json:"unanswered,omitempty" openapi:"[]NodeID"`
+	// LagsIncomplete means that some consumers or groups couldn't be read, so any topic may lag more than it says.
+	LagsIncomplete bool `json:"lags_incomplete,omitempty"`
+}
+
+// TopicFigures sums up a topic.
+type TopicFigures struct {
+	Name       string `json:"name" openapi:"TopicName"`
+	Partitions int    `json:"partitions"`
+	// Troubled counts the partitions that are neither online nor starting.
+	Troubled int `json:"troubled,omitempty"`
+	// Bytes is the size of all copies. It is -1 if the topic is no log, or if its storage doesn't tell.
+	Bytes     int64    `json:"bytes"`
+	PerSecond LogRates `json:"per_second"`
+	// Readers counts its consumers and Kafka's groups. It and the next fields are set only if lags were asked for.
+	Readers int `json:"readers,omitempty"`
+	// Lag is that of the reader that lags most.
+	Lag uint64 `json:"lag,omitempty"`
+	// LagIsPartial means that the lag of some reader isn't known in all partitions.
+	LagIsPartial bool `json:"lag_is_partial,omitempty"`
+}
+
 // LogRates are averages over five seconds. They don't include replication.
 type LogRates struct {
 	AppendedEvents float64 `json:"appended_events"`

@@ -10,6 +10,7 @@ func (operations) ListConsumers() (op operation.Of[none, *Consumers]) {
 	op.Spec = declare(spec{
 		Route:   "GET /v1/consumers",
 		Needs:   operation.ReadOnly,
+		Teams:   true,
 		Summary: "List the consumers of logs with their lags.",
 		Answer:  "All consumers. One that can't be read has a problem in place of its figures.",
 	})
@@ -49,8 +50,10 @@ func (operations) ListKafkaGroups() (op operation.Of[none, *KafkaGroups]) {
 	op.Spec = declare(spec{
 		Route:       "GET /v1/kafka-groups",
 		Needs:       operation.ReadOnly,
+		Teams:       true,
 		Summary:     "List the consumer groups of Kafka's clients with their lags.",
 		Description: "Any node answers, even if it doesn't serve Kafka's clients itself.",
+		Parameters:  []parameter{{Name: "topic", Schema: "TopicName", Description: "Only the groups that read this topic."}},
 		Answer:      "All groups. One whose offsets can't be read has a problem in place of its figures.",
 	})
 	return op
@@ -60,9 +63,10 @@ func (operations) GetKafkaGroup() (op operation.Of[none, *KafkaGroup]) {
 	op.Spec = declare(spec{
 		Route:      "GET /v1/kafka-groups/{group}",
 		Needs:      operation.ReadOnly,
+		Teams:      true,
 		Summary:    "Show the members of a consumer group, and the offset, lag and member of its partitions.",
 		Parameters: []parameter{kafkaGroupParam},
-		Answer:     "The partitions that are assigned or have an offset. Those whose logs don't answer in time have no lag.",
+		Answer:     "The partitions that are assigned, or have an offset or events. Those whose logs don't answer in time have no lag.",
 		Errors:     []int{404},
 	})
 	return op

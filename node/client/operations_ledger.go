@@ -10,6 +10,7 @@ func (operations) ListTransactionalIDs() (op operation.Of[none, *TransactionalID
 	op.Spec = declare(spec{
 		Route:       "GET /v1/ledger/ids",
 		Needs:       operation.ReadOnly,
+		Teams:       true,
 		Summary:     "List the open transactions of logs, the oldest first.",
 		Description: "A cluster that has never used transactions answers with an empty page.",
 		Parameters: []parameter{

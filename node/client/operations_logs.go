@@ -14,10 +14,31 @@ func (operations) ListLogs() (op operation.Of[none, *Logs]) {
 	return op
 }
 
+func (operations) SummarizeTopics() (op operation.Of[none, *TopicSummaries]) {
+	op.Spec = declare(spec{
+		Route:       "GET /v1/topic-summaries",
+		Needs:       operation.ReadOnly,
+		Teams:       true,
+		Summary:     "Search topics by any part of their names, and sort them by size, rate or lag.",
+		Description: "It reads the node's own copy of the metadata, so only the lags need a quorum.",
+		Parameters: []parameter{
+			{Name: "search", Limits: "maxLength=256", Description: "Only names that contain all of these words, in any case."},
+			{Name: "topic", Schema: "TopicName", Description: "Only the topic with this name."},
+			{Name: "sort", Description: "name, which is the default, or size, rate or lag for the highest first."},
+			{Name: "lags", Type: operation.Flag, Description: "Also measure the lags, as sorting by lag does."},
+			{Name: "skip", Type: operation.Number, Description: "How many topics come before the page."},
+			{Name: "limit", Type: operation.Number, Limits: "maximum=1000", Description: "The size of the page. Default: 1,000."},
+		},
+		Answer: "One page.",
+	})
+	return op
+}
+
 func (operations) GetTopicLog() (op operation.Of[none, *TopicLog]) {
 	op.Spec = declare(spec{
 		Route:       "GET /v1/topics/{name}/log",
 		Needs:       operation.ReadOnly,
+		Teams:       true,
 		Summary:     "Show the offsets, sizes and replicas of a log's partitions.",
 		Description: "The node asks those with replicas, and names the ones that don't answer within two seconds.",
 		Parameters:  []parameter{topicParam, {Name: "from", Type: operation.Number, Description: "The first partition of the page."}, staleParam},

@@ -47,6 +47,7 @@ func (operations) GetSender() (op operation.Of[none, *adminwire.Sender]) {
 	op.Spec = declare(spec{
 		Route:   "GET /v1/whoami",
 		Needs:   operation.ReadOnly,
+		Teams:   true,
 		Summary: "The name and the role of the request's token.",
 		Answer:  "Who has sent the request.",
 	})

@@ -34,6 +34,7 @@ func (operations) GetTopic() (op operation.Of[none, *Topic]) {
 	op.Spec = declare(spec{
 		Route:      "GET /v1/topics/{name}",
 		Needs:      operation.ReadOnly,
+		Teams:      true,
 		Summary:    "Describe a topic.",
 		Parameters: []parameter{topicParam, staleParam},
 		Answer:     "The topic.",

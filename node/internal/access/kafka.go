@@ -81,6 +81,14 @@ func checkKafkaName(name string) error {
 	return nil
 }
 
+// IsTeam reports whether the role is a [KafkaRole].
+func (r Role) IsTeam() bool { return strings.HasPrefix(string(r), kafkaRole) }
+
+// MayDescribeTopic reports whether the role may know that a topic exists, and see its partitions and settings.
+func (r Role) MayDescribeTopic(topic string) bool {
+	return r.MayProduce(topic) || r.MayConsume(topic) || r.MayManage(topic) || r.Allows(ReadOnly)
+}
+
 // MayProduce reports whether the role may write events to a topic. Only Admin and a [KafkaRole] can.
 func (r Role) MayProduce(topic string) bool { return r.lists(produceList, topic, covers) }
 

@@ -3,6 +3,7 @@ package ask
 import (
 	"bytes"
 	"context"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -40,12 +41,24 @@ in good order. Nothing happens if the node is down.
 
 Its admin address stays open, and a running node answers there.`,
 		}),
+		a.changeDevNode(startDevNode, &cobra.Command{
+			Use: "start NODE", Short: "Start a node of a running dev that is down",
+			Long: `Start a node of a running "dev" that was stopped or killed, on its data directory. Nothing happens if the node is running.`,
+		}),
 		a.changeDevNode((*client.Client).RestartDevNode, &cobra.Command{
 			Use: "restart NODE", Short: "Start a node of a running dev again",
 			Long: `Start a node of a running "dev" again, on its data directory. If it is running, it is first stopped as by "dev stop".
 "wait" returns when it has caught up.`,
 		}),
 	}
+}
+
+func startDevNode(c *client.Client, ctx context.Context, node uint64) (*client.DevNodes, error) { //nolint:revive // it has the form of a method
+	list, err := c.DevNodes(ctx)
+	if err != nil || slices.ContainsFunc(list.Nodes, func(n client.DevNode) bool { return n.ID == node && n.Running }) {
+		return list, err
+	}
+	return c.RestartDevNode(ctx, node)
 }
 
 func (a program) changeDevNode(change func(*client.Client, context.Context, uint64) (*client.DevNodes, error), c *cobra.Command) *cobra.Command {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -65,16 +66,41 @@ func (a consumerCommands) groupSummary(b *bytes.Buffer, groups ...client.KafkaGr
 		case g.Unknown > 0:
 			lag = "at least " + lag
 		}
-		t.Row(g.Name, g.State, g.MemberCount, lag, topics)
+		state := command.Cell{Text: g.State}
+		if !g.StalledSince.IsZero() {
+			state = command.Cell{Text: g.State + ", stalled", Color: command.Red}
+		}
+		t.Row(g.Name, state, g.MemberCount, lag, topics)
 	}
 	t.Write(b, a.Color)
 	for _, g := range groups {
 		if text := cmp.Or(g.Problem, g.Stopped); text != "" {
 			fmt.Fprintln(b, command.Escape(g.Name+": "+text))
 		} else if g.Uncommitted > 0 {
-			fmt.Fprintf(b, "%s: it has committed nothing yet in %s with records\n", command.Escape(g.Name), plural.Of(g.Uncommitted, "partition"))
+			fmt.Fprintf(b, "%s: it has committed nothing yet in %s with records: %s\n",
+				command.Escape(g.Name), plural.Of(g.Uncommitted, "partition"), uncommittedPartitions(&g))
+		}
+		if !g.StalledSince.IsZero() {
+			fmt.Fprintf(b, "%s: its lag grows, and it has committed nothing since %s\n",
+				command.Escape(g.Name), cmp.Or(g.LastCommit, g.StalledSince).Format(time.RFC3339))
 		}
 	}
+}
+
+// uncommittedPartitions names the first few.
+func uncommittedPartitions(g *client.KafkaGroup) string {
+	const most = 10
+	var names []string
+	for _, t := range g.TopicLags {
+		for _, partition := range t.FirstUncommitted {
+			names = append(names, fmt.Sprintf("%s/%d", t.Topic, partition))
+		}
+	}
+	names = names[:min(len(names), most)]
+	if len(names) < g.Uncommitted {
+		names = append(names, "...")
+	}
+	return strings.Join(names, ", ")
 }
 
 func numberOr(n *uint64, otherwise string) string {

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"time"
 
-	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor"
@@ -17,10 +15,18 @@ import (
 const consumersAtOnce = 16
 
 func (s topicHandlers) listConsumers(_ http.ResponseWriter, r *http.Request) (*client.Consumers, error) {
-	names := consumer.Names(s)
-	out := &client.Consumers{Consumers: make([]client.Consumer, len(names))}
-	ctx, cancel := context.WithTimeout(r.Context(), live.Remaining(r.Context(), time.Minute)*3/4) // so that a partial list arrives
+	ctx, cancel := forLags(r)
 	defer cancel()
+	return s.describeConsumers(ctx, teamOf(r)), nil
+}
+
+// describeConsumers has none for a team, because the app's consumers belong to no team.
+func (s topicHandlers) describeConsumers(ctx context.Context, t team) *client.Consumers {
+	var names []string
+	if !t.isLimited() {
+		names = consumer.Names(s)
+	}
+	out := &client.Consumers{Consumers: make([]client.Consumer, len(names))}
 	fanout.Wait(len(names), consumersAtOnce, func(i int) error {
 		d, err := consumer.Describe(ctx, s, names[i])
 		if err != nil {
@@ -30,7 +36,7 @@ func (s topicHandlers) listConsumers(_ http.ResponseWriter, r *http.Request) (*c
 		out.Consumers[i] = *d
 		return nil
 	})
-	return out, nil
+	return out
 }
 
 func (s topicHandlers) getConsumer(_ http.ResponseWriter, r *http.Request) (*client.Consumer, error) {

@@ -89,6 +89,9 @@ func (s *Server) authorize(next http.Handler) http.Handler {
 		if s.cfg.Tokens != nil && needed.scoped {
 			r = withScope(r, principal)
 		}
+		if principal.Role.IsTeam() {
+			r = withTeam(r, principal)
+		}
 		if needed.permission == access.Call && principal.Name != "" {
 			r = r.WithContext(callctx.WithPrincipal(r.Context(), principal.Name))
 		}
@@ -153,6 +156,7 @@ type need struct {
 	revocable  bool   // the request is a stream, which ends with its token
 	scoped     bool   // in place of the role, one for prefixes will do
 	showsKeys  bool   // the answer has configuration keys, locks or leases, which are users' data
+	teams      bool   // in place of the role, one for Kafka's clients will do
 	isProbe    bool   // a node without tokens serves it to every user
 	records    recordRight
 }
@@ -179,7 +183,7 @@ func (s *Server) needOf(r *http.Request) need {
 	case found.Probe:
 		return need{role: access.ReadOnly, isProbe: true}
 	case found.Needs == operation.ReadOnly:
-		return need{role: access.ReadOnly, revocable: found.Slow, scoped: found.Scoped, showsKeys: found.Scoped}
+		return need{role: access.ReadOnly, revocable: found.Slow, scoped: found.Scoped, showsKeys: found.Scoped, teams: found.Teams}
 	default:
 		return need{role: access.Admin, scoped: found.Scoped}
 	}
@@ -206,6 +210,8 @@ func (n need) lacking(role access.Role) string {
 	switch {
 	case n.records != recordRight{}:
 		return n.records.lacking(role)
+	case n.teams && role.IsTeam():
+		return ""
 	case n.scoped && limited && (keys.Writable || n.role == access.ReadOnly):
 		return ""
 	case n.scoped && limited:

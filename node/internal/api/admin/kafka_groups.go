@@ -26,24 +26,52 @@ func (s topicHandlers) lacksKafkaGroups(ctx context.Context) bool {
 
 var errNoKafkaGroups = &client.Error{Code: client.CodeNotFound, Message: "the cluster has no groups, because no node has served Kafka's clients"}
 
+func (s topicHandlers) inspectorFor(t team) *kafkagroups.Inspector {
+	return kafkagroups.NewInspector(s).Within(t.seesGroup, t.seesOffsetsIn)
+}
+
 func (s topicHandlers) listKafkaGroups(_ http.ResponseWriter, r *http.Request) (*client.KafkaGroups, error) {
-	if s.lacksKafkaGroups(r.Context()) {
-		return &client.KafkaGroups{Groups: []client.KafkaGroup{}}, nil
+	var topics []string
+	if name := r.URL.Query().Get("topic"); name != "" {
+		if err := metadata.ValidTopicName(name); err != nil {
+			return nil, invalid("%v", err)
+		}
+		topics = append(topics, name)
 	}
 	ctx, cancel := forLags(r)
 	defer cancel()
-	groups, err := kafkagroups.NewInspector(s).List(ctx)
-	return &client.KafkaGroups{Groups: groups}, consumerError(err)
+	groups, err := s.describeGroups(ctx, teamOf(r), topics)
+	return &client.KafkaGroups{Groups: groups}, err
+}
+
+// describeGroups returns the groups that read one of some topics, or all groups if there are no topics.
+func (s topicHandlers) describeGroups(ctx context.Context, t team, topics []string) ([]client.KafkaGroup, error) {
+	if s.lacksKafkaGroups(ctx) {
+		return []client.KafkaGroup{}, nil
+	}
+	groups, err := s.inspectorFor(t).List(ctx, topics...)
+	for i := range groups {
+		t.censorGroup(&groups[i])
+	}
+	return groups, consumerError(err)
 }
 
 func (s topicHandlers) getKafkaGroup(_ http.ResponseWriter, r *http.Request) (*client.KafkaGroup, error) {
+	t, name := teamOf(r), r.PathValue("group")
+	if !t.seesGroup(name) {
+		return nil, t.forbid("group", name)
+	}
 	if s.lacksKafkaGroups(r.Context()) {
 		return nil, errNoKafkaGroups
 	}
 	ctx, cancel := forLags(r)
 	defer cancel()
-	group, err := kafkagroups.NewInspector(s).Describe(ctx, r.PathValue("group"))
-	return group, consumerError(err)
+	group, err := s.inspectorFor(t).Describe(ctx, name)
+	if err != nil {
+		return nil, consumerError(err)
+	}
+	t.censorGroup(group)
+	return group, nil
 }
 
 func (s topicHandlers) resetKafkaGroup(_ http.ResponseWriter, r *http.Request, decode func(*client.ResetKafkaGroup) error) (*client.KafkaGroupReset, error) {

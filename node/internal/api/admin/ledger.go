@@ -2,6 +2,7 @@ package admin
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -70,15 +71,42 @@ func (s ledgerHandlers) listIDs(_ http.ResponseWriter, r *http.Request) (*client
 	if err != nil {
 		return nil, err
 	}
-	listing, err := book.List(r.Context(), request)
-	if err != nil {
-		return nil, consumerError(err)
+	return pageOfIDs(r.Context(), book, request, teamOf(r))
+}
+
+// idsPerPage is the most ids that the ledger puts on a page.
+const idsPerPage = 1000
+
+// pageOfIDs returns one of the ledger's pages, or for a team as many as it takes to fill a page with its own ids. The
+// ledger's pages would tell a team how many other ids there are, and which of them begins the next page.
+func pageOfIDs(ctx context.Context, book ledger.Client, request *ledger.List, t team) (*client.TransactionalIDs, error) {
+	out := &client.TransactionalIDs{IDs: []client.TransactionalID{}}
+	for {
+		listing, err := book.List(ctx, request)
+		if err != nil {
+			return nil, consumerError(err)
+		}
+		for _, p := range listing.Producers {
+			if !t.seesTransactionalID(p.Id) {
+				continue
+			}
+			if len(out.IDs) == idsPerPage {
+				out.Next = p.Id
+				if request.OnlyOpen {
+					out.Next = strconv.FormatUint(p.Open.GetNumber(), 10)
+				}
+				return out, nil
+			}
+			id := transactionalIDOf(p, listing.NowMs)
+			t.censorTransaction(id.Open)
+			out.IDs = append(out.IDs, id)
+		}
+		if !t.isLimited() || listing.Next == "" {
+			out.Next = listing.Next
+			return out, nil
+		}
+		request = &ledger.List{OnlyOpen: request.OnlyOpen, From: listing.Next}
 	}
-	out := &client.TransactionalIDs{IDs: make([]client.TransactionalID, len(listing.Producers)), Next: listing.Next}
-	for i, p := range listing.Producers {
-		out.IDs[i] = transactionalIDOf(p, listing.NowMs)
-	}
-	return out, nil
 }
 
 func transactionalIDOf(p *ledger.Producer, nowMs int64) client.TransactionalID {

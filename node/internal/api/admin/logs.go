@@ -57,6 +57,7 @@ func (s topicHandlers) askForLogs(ctx context.Context, q logwatch.Query, nodes [
 	asking.Wait()
 	for i, answer := range answers {
 		if answer != nil {
+			answer.Node = nodes[i]
 			reports = append(reports, *answer)
 		} else {
 			unanswered = append(unanswered, nodes[i])
@@ -106,11 +107,13 @@ func (s topicHandlers) getLog(_ http.ResponseWriter, r *http.Request) (*client.T
 	if err != nil || from < 0 || from > metadata.MaxPartitions {
 		return nil, invalid("from is %.50q, want the number of a partition", r.URL.Query().Get("from"))
 	}
-	d, err := s.reader(stale).Describe(r.Context(), r.PathValue("name"))
+	d, err := s.describeOwn(r, stale)
 	if err != nil {
-		return nil, topicReadError(err)
+		return nil, err
 	}
-	return s.describeLog(r.Context(), &d, from, logwatch.MaxPartitions)
+	log, err := s.describeLog(r.Context(), &d, from, logwatch.MaxPartitions)
+	teamOf(r).censorLog(log)
+	return log, err
 }
 
 func (s topicHandlers) describeLog(ctx context.Context, d *topic.Description, from, count int) (*client.TopicLog, error) {

@@ -33,6 +33,7 @@ func exchangeWithLogs(t *testing.T, judge func(operation, base string, r request
 		judge(operation, base, request{method: method, path: path, body: body, header: header}, want, code)
 	}
 	ask(list, "", "", 200, "")
+	ask("GET /v1/topic-summaries", "", "", 200, "")
 	ask(get, "orders", "", 200, "")
 	ask(get, "plain", "", 200, "")
 	ask(get, "nil", "", 404, client.CodeNotFound)

@@ -684,6 +684,11 @@ paths:
       operationId: listKafkaGroups
       summary: List the consumer groups of Kafka's clients with their lags.
       description: Any node answers, even if it doesn't serve Kafka's clients itself.
+      parameters:
+      - name: topic
+        in: query
+        description: Only the groups that read this topic.
+        schema: {$ref: '#/components/schemas/TopicName'}
       responses:
         '200':
           description: All groups. One whose offsets can't be read has a problem in place of its figures.
@@ -706,7 +711,7 @@ paths:
       summary: Show the members of a consumer group, and the offset, lag and member of its partitions.
       responses:
         '200':
-          description: The partitions that are assigned or have an offset. Those whose logs don't answer in time have no lag.
+          description: The partitions that are assigned, or have an offset or events. Those whose logs don't answer in time have no lag.
           content:
             application/json:
               schema: {$ref: '#/components/schemas/KafkaGroup'}
@@ -3174,6 +3179,46 @@ paths:
         '403': {$ref: '#/components/responses/Error'}
         '503': {$ref: '#/components/responses/Error'}
         '504': {$ref: '#/components/responses/Error'}
+  /v1/topic-summaries:
+    get:
+      operationId: summarizeTopics
+      summary: Search topics by any part of their names, and sort them by size, rate or lag.
+      description: It reads the node's own copy of the metadata, so only the lags need a quorum.
+      parameters:
+      - name: search
+        in: query
+        description: Only names that contain all of these words, in any case.
+        schema: {type: string, maxLength: 256}
+      - name: topic
+        in: query
+        description: Only the topic with this name.
+        schema: {$ref: '#/components/schemas/TopicName'}
+      - name: sort
+        in: query
+        description: name, which is the default, or size, rate or lag for the highest first.
+        schema: {type: string}
+      - name: lags
+        in: query
+        description: Also measure the lags, as sorting by lag does.
+        schema: {type: boolean}
+      - name: skip
+        in: query
+        description: How many topics come before the page.
+        schema: {type: integer, minimum: 0}
+      - name: limit
+        in: query
+        description: 'The size of the page. Default: 1,000.'
+        schema: {type: integer, maximum: 1000, minimum: 0}
+      responses:
+        '200':
+          description: One page.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/TopicSummaries'}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
   /v1/topics:
     get:
       operationId: listTopics
@@ -4611,7 +4656,14 @@ components:
           description: '`topics` lists the topics in which the group has offsets or assigned partitions.'
         lag: {type: integer, minimum: 0, description: '`lag` counts the events after the committed offsets, in all partitions whose lag is known.'}
         unknown: {type: integer, description: '`unknown` counts the partitions whose lag isn''t known, because their logs haven''t answered or because they are uncommitted.'}
-        uncommitted: {type: integer, description: '`uncommitted` counts those of them that have a member and events, but no offset yet.'}
+        uncommitted: {type: integer, description: '`uncommitted` counts those of them that have events, but no offset yet. The group may begin at their start or at their end.'}
+        topic_lags:
+          items: {$ref: '#/components/schemas/KafkaTopicLag'}
+          type: array
+          description: '`topic_lags` divides `lag`, `unknown` and `uncommitted` among the `topics`.'
+        last_commit: {type: string, format: date-time, description: '`last_commit` is when a commit last changed one of its offsets, if that is known.'}
+        lag_per_second: {type: number, description: '`lag_per_second` says how fast the lag has grown in about the last minute. It is negative while the group catches up.'}
+        stalled_since: {type: string, format: date-time, description: '`stalled_since` is set if the lag has grown at least 30 seconds ago, and the group has committed nothing since.'}
         problem: {type: string, description: '`problem` says why nothing is known about the partitions.'}
         stopped: {type: string, description: '`stopped` says why the group waits for a reset after a restore.'}
         members:
@@ -4620,6 +4672,10 @@ components:
         partitions:
           items: {$ref: '#/components/schemas/KafkaGroupPartition'}
           type: array
+        history:
+          items: {$ref: '#/components/schemas/KafkaLagSample'}
+          type: array
+          description: '`history` has the lag of about the last ten minutes, the oldest first. A list of groups leaves it out.'
       type: object
       required: [name, state, generation, member_count, topics, lag, unknown]
       description: KafkaGroup says how far a consumer group of Kafka's clients has got in its topics.
@@ -4629,6 +4685,7 @@ components:
         partition: {type: integer, minimum: 0}
         offset: {type: integer, minimum: 0, description: '`offset` is the offset of the next event. It is absent until the group has committed one.'}
         lag: {type: integer, minimum: 0, description: '`lag` counts the events after the offset. It is absent without an offset, or if the log hasn''t answered.'}
+        committed: {type: string, format: date-time, description: '`committed` is when a commit last changed the offset, if that is known.'}
         member: {type: string, description: '`member` is the id of the member that the partition is assigned to. It is empty unless the group is stable.'}
       type: object
       required: [topic, partition]
@@ -4651,6 +4708,13 @@ components:
       type: object
       required: [groups]
       description: KafkaGroups is the list of the consumer groups of Kafka's clients.
+    KafkaLagSample:
+      properties:
+        time: {type: string, format: date-time}
+        lag: {type: integer, minimum: 0}
+      type: object
+      required: [time, lag]
+      description: KafkaLagSample is a consumer group's lag at one time.
     KafkaMember:
       properties:
         id: {type: string}
@@ -4669,6 +4733,19 @@ components:
       type: object
       required: [topic, partition, to]
       description: KafkaOffsetMove has a group's offset in a partition before and after a reset.
+    KafkaTopicLag:
+      properties:
+        topic: {type: string}
+        lag: {type: integer, minimum: 0}
+        unknown: {type: integer}
+        uncommitted: {type: integer}
+        first_uncommitted:
+          items: {type: integer, minimum: 0}
+          type: array
+          description: '`first_uncommitted` has the numbers of up to ten of the uncommitted partitions.'
+      type: object
+      required: [topic, lag]
+      description: KafkaTopicLag is a consumer group's lag in one topic. For its figures, see KafkaGroup.
     KeepAlives:
       properties:
         leases:
@@ -6156,6 +6233,19 @@ components:
       type: object
       required: [type]
       description: TopicEvent is a change of the watched topics.
+    TopicFigures:
+      properties:
+        name: {$ref: '#/components/schemas/TopicName'}
+        partitions: {type: integer}
+        troubled: {type: integer, description: '`troubled` counts the partitions that are neither online nor starting.'}
+        bytes: {type: integer, description: '`bytes` is the size of all copies. It is -1 if the topic is no log, or if its storage doesn''t tell.'}
+        per_second: {$ref: '#/components/schemas/LogRates'}
+        readers: {type: integer, description: '`readers` counts its consumers and Kafka''s groups. It and the next fields are set only if lags were asked for.'}
+        lag: {type: integer, minimum: 0, description: '`lag` is that of the reader that lags most.'}
+        lag_is_partial: {type: boolean, description: '`lag_is_partial` means that the lag of some reader isn''t known in all partitions.'}
+      type: object
+      required: [name, partitions, bytes, per_second]
+      description: TopicFigures sums up a topic.
     TopicHealth:
       properties:
         name: {type: string}
@@ -6216,6 +6306,20 @@ components:
       type: object
       required: [name, partitions]
       description: TopicStatus is one topic in a Status.
+    TopicSummaries:
+      properties:
+        topics:
+          items: {$ref: '#/components/schemas/TopicFigures'}
+          type: array
+        total: {type: integer, description: On all pages.}
+        unanswered:
+          items: {$ref: '#/components/schemas/NodeID'}
+          type: array
+          description: '`unanswered` lists the nodes whose copies are missing from the figures.'
+        lags_incomplete: {type: boolean, description: '`lags_incomplete` means that some consumers or groups couldn''t be read, so any topic may lag more than it says.'}
+      type: object
+      required: [topics, total]
+      description: TopicSummaries is one page of the topics that match a search.
     TopicSummary:
       properties:
         topics: {type: integer}

@@ -32,6 +32,7 @@ func (s *Server) topicTable() []route {
 		answers(api.UnpinPartition(), topics.unpin),
 		answers(api.CancelMove(), topics.cancelMove),
 		accepts(api.ElectLeader(), topics.elect),
+		answers(api.SummarizeTopics(), topics.summarizeTopics),
 		answers(api.ListLogs(), topics.listLogs),
 		answers(api.GetTopicLog(), topics.getLog),
 		accepts(api.TrimLog(), topics.trimLog),
@@ -84,11 +85,23 @@ func (s topicHandlers) getTopic(_ http.ResponseWriter, r *http.Request) (*client
 	if err != nil {
 		return nil, err
 	}
-	d, err := s.reader(stale).Describe(r.Context(), r.PathValue("name"))
+	d, err := s.describeOwn(r, stale)
 	if err != nil {
-		return nil, topicReadError(err)
+		return nil, err
 	}
-	return new(topicOf(d)), nil
+	out := topicOf(d)
+	teamOf(r).censorTopic(&out)
+	return &out, nil
+}
+
+// describeOwn returns the topic in the path of a request, unless the sender is a team that may not see it.
+func (s topicHandlers) describeOwn(r *http.Request, stale bool) (topic.Description, error) {
+	name := r.PathValue("name")
+	if t := teamOf(r); !t.seesTopic(name) {
+		return topic.Description{}, t.forbid("topic", name)
+	}
+	d, err := s.reader(stale).Describe(r.Context(), name)
+	return d, topicReadError(err)
 }
 
 func (s topicHandlers) createTopic(w http.ResponseWriter, r *http.Request, decode func(*adminwire.CreateTopic) error) (*client.Topic, error) {

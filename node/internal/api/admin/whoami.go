@@ -8,7 +8,7 @@ import (
 )
 
 func (s statusHandlers) getSender(_ http.ResponseWriter, r *http.Request) (*adminwire.Sender, error) {
-	principal, refusal := s.server().identify(r, need{role: access.ReadOnly})
+	principal, refusal := s.server().identify(r, need{role: access.ReadOnly, teams: true})
 	if refusal != nil { // the token was revoked a moment ago
 		return nil, refusal
 	}

@@ -32,6 +32,8 @@ type Spec struct {
 	// Scoped also admits tokens that are limited to prefixes. The handler must then check each key, lock and lease.
 	// Those are users' data, so the role read-only isn't admitted unless it may read states.
 	Scoped bool
+	// Teams also admits the roles of Kafka's clients. The handler must then keep such a token from all that isn't its own.
+	Teams bool
 	// Probe marks the health checks and the metrics, which a node without tokens serves to every user of its machine.
 	Probe bool
 	// Destroys marks an operation that can delete data, lose it or skip it. The node logs each request with its sender.

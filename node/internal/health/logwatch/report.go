@@ -35,6 +35,9 @@ func (q Query) limit() int { return min(cmp.Or(max(q.Limit, 0), MaxTopics), MaxT
 
 // Report is one node's answer.
 type Report struct {
+	// Node isn't sent. It is set by the node that has asked.
+	Node uint64 `json:"-"`
+
 	Topics   []client.LogSummary          `json:"topics,omitempty"` // one more than the limit, if the node has more
 	Disks    []client.Disk                `json:"disks,omitempty"`
 	Replicas map[uint32]client.LogReplica `json:"replicas,omitempty"` // by partition

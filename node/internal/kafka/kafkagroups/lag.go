@@ -8,12 +8,12 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkagroups/groupspb"
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
@@ -21,8 +21,12 @@ import (
 // ConsumerProtocol is the protocol type of the groups whose members consume topics.
 const ConsumerProtocol = "consumer"
 
-// callsPerLeader is how many logs of one node are asked at the same time.
-const callsPerLeader = 8
+const (
+	// callsPerLeader is how many logs of one node are asked at the same time.
+	callsPerLeader = 16
+	// readsAtOnce is how many groups, or topics, are read at the same time.
+	readsAtOnce = 32
+)
 
 // topicPartition is a partition of a topic.
 type topicPartition struct {
@@ -35,10 +39,21 @@ func comparePartitions(a, b topicPartition) int {
 }
 
 // Inspector compares groups with the logs that they read, for operators. It is safe for concurrent use.
-type Inspector struct{ groups *Client }
+type Inspector struct {
+	groups               *Client
+	seesGroup, seesTopic func(name string) bool
+}
 
 // NewInspector returns an inspector that works on any full node.
-func NewInspector(n ringactor.Node) *Inspector { return &Inspector{NewClient(n.System())} }
+func NewInspector(n ringactor.Node) *Inspector {
+	all := func(string) bool { return true }
+	return &Inspector{groups: NewClient(n.System()), seesGroup: all, seesTopic: all}
+}
+
+// Within returns an inspector that lists only some groups, and for which the other topics don't exist.
+func (in *Inspector) Within(seesGroup, seesTopic func(name string) bool) *Inspector {
+	return &Inspector{groups: in.groups, seesGroup: seesGroup, seesTopic: seesTopic}
+}
 
 // survey measures the lags of some groups for one request or review, and is then thrown away. It caches topics, and asks
 // each log once, however many groups share it. It isn't safe for concurrent use.
@@ -46,7 +61,7 @@ type survey struct {
 	*Inspector
 	// logs is nil until a log is asked, because it starts actors that a node without logs doesn't need.
 	logs *topiclog.Client
-	// topics has the zero value for a topic that doesn't exist.
+	// topics has neither an id nor partitions for a topic that doesn't exist.
 	topics map[string]topic.Description
 	// outdated lists the offsets whose topics were deleted, in the groups that will soon need their room. Other
 	// groups keep them, because a topic that a repair has lost may still be adopted with its id.
@@ -56,6 +71,9 @@ type survey struct {
 	beforeRestore, ofOtherTopics map[string]map[topicPartition]*groupspb.Offset
 	// isSpent has the groups whose offsets all lie in deleted topics, or before the starts of their logs.
 	isSpent map[string]bool
+	// logBounds has the bounds of all partitions of the topics that the groups read.
+	logBounds map[string][]bounds
+	standings map[string]standing // by group
 }
 
 type outdatedOffsets struct {
@@ -70,6 +88,8 @@ func (in *Inspector) newSurvey() *survey {
 		beforeRestore: map[string]map[topicPartition]*groupspb.Offset{},
 		ofOtherTopics: map[string]map[topicPartition]*groupspb.Offset{},
 		isSpent:       map[string]bool{},
+		logBounds:     map[string][]bounds{},
+		standings:     map[string]standing{},
 	}
 }
 
@@ -87,23 +107,33 @@ func (s *survey) topic(ctx context.Context, name string) (topic.Description, err
 
 // offsetsOf returns a group's offsets in the topics that exist, in order.
 func (s *survey) offsetsOf(ctx context.Context, group string) ([]client.KafkaGroupPartition, error) {
-	var stored []*groupspb.TopicOffsets
-	count := 0
-	err := s.groups.Offsets(ctx, group, nil, func(t *groupspb.TopicOffsets) error {
-		stored = append(stored, t)
-		count += len(t.Offsets)
+	stored, err := s.readOffsets(ctx, group)
+	if err != nil {
+		return nil, err
+	}
+	return s.rowsOf(ctx, group, stored)
+}
+
+func (in *Inspector) readOffsets(ctx context.Context, group string) (stored []*groupspb.TopicOffsets, _ error) {
+	err := in.groups.Offsets(ctx, group, nil, func(t *groupspb.TopicOffsets) error {
+		if in.seesTopic(t.Topic) {
+			stored = append(stored, t)
+		}
 		return nil
 	})
-	if err != nil {
-		return nil, explainRead(group, err)
+	return stored, explainRead(group, err)
+}
+
+// rowsOf returns those of a group's offsets whose topics exist, and notes what is special about the others.
+func (s *survey) rowsOf(ctx context.Context, group string, stored []*groupspb.TopicOffsets) ([]client.KafkaGroupPartition, error) {
+	count := 0
+	for _, t := range stored {
+		count += len(t.Offsets)
 	}
 	var rows []client.KafkaGroupPartition
 	s.beforeRestore[group] = map[topicPartition]*groupspb.Offset{}
 	s.ofOtherTopics[group] = map[topicPartition]*groupspb.Offset{}
 	for _, t := range stored {
-		if s.topics[t.Topic].ID != t.TopicId {
-			delete(s.topics, t.Topic) // the offsets may be newer than what the survey has read of their topic
-		}
 		present, err := s.topic(ctx, t.Topic)
 		if err != nil {
 			return nil, err
@@ -124,11 +154,23 @@ func (s *survey) offsetsOf(ctx context.Context, group string) ([]client.KafkaGro
 				if o.Epoch < max(present.RestoreEpoch, present.Partitions[o.Partition].LossEpoch) && o.Offset > 0 {
 					s.beforeRestore[group][topicPartition{t.Topic, uint32(o.Partition)}] = &groupspb.Offset{Offset: o.Offset, Epoch: o.Epoch}
 				}
-				rows = append(rows, client.KafkaGroupPartition{Topic: t.Topic, Partition: uint32(o.Partition), Offset: new(uint64(o.Offset))}) //nolint:gosec // only partitions that exist are committed
+				rows = append(rows, rowOf(t.Topic, o))
 			}
 		}
 	}
 	return rows, nil
+}
+
+func rowOf(topic string, o *groupspb.Offset) client.KafkaGroupPartition {
+	row := client.KafkaGroupPartition{
+		Topic:     topic,
+		Partition: uint32(o.Partition),
+		Offset:    new(uint64(o.Offset)),
+	}
+	if o.CommittedMs != 0 {
+		row.Committed = time.UnixMilli(o.CommittedMs).UTC()
+	}
+	return row
 }
 
 // forEach makes a call for each place, and returns their errors. The places of each leader have callers of their own, so
@@ -143,69 +185,34 @@ func (s *survey) forEach(places []topicPartition, call func(i int) error) []erro
 		byLeader[leader] = append(byLeader[leader], i)
 	}
 	faults := make([]error, len(places))
-	var waits []func() (struct{}, error)
+	var shares [][]int
 	for _, leader := range slices.Sorted(maps.Keys(byLeader)) {
-		all := byLeader[leader]
-		for share := range slices.Chunk(all, (len(all)+callsPerLeader-1)/callsPerLeader) {
-			waits = append(waits, live.Ahead(s.groups.system, func() (struct{}, error) {
-				for _, i := range share {
-					faults[i] = call(i)
-				}
-				return struct{}{}, nil
-			}))
+		shares = append(shares, divide(byLeader[leader], callsPerLeader)...)
+	}
+	s.inParallel(len(shares), func(share int) {
+		for _, i := range shares[share] {
+			faults[i] = call(i)
 		}
-	}
-	for _, wait := range waits {
-		_, _ = wait() // the errors are in faults
-	}
+	})
 	return faults
 }
 
-// measure fills in the topics and the lags of groups from their partitions. It waits for the logs until ctx ends.
-func (s *survey) measure(ctx context.Context, groups []client.KafkaGroup) {
-	var places []topicPartition
-	for _, g := range groups {
-		for _, p := range g.Partitions {
-			if s.hasLeader(p) {
-				places = append(places, topicPartition{p.Topic, p.Partition})
-			}
-		}
+// divide cuts a list into at most so many shares.
+func divide[T any](all []T, shares int) [][]T {
+	return slices.Collect(slices.Chunk(all, max((len(all)+shares-1)/shares, 1)))
+}
+
+// inParallel makes calls at the same time, or in a simulation one after the other, and waits for them.
+func (in *Inspector) inParallel(calls int, call func(i int)) {
+	waits := make([]func() (struct{}, error), calls)
+	for i := range waits {
+		waits[i] = live.Ahead(in.groups.system, func() (struct{}, error) {
+			call(i)
+			return struct{}{}, nil
+		})
 	}
-	slices.SortFunc(places, comparePartitions)
-	places = slices.Compact(places)
-	starts, ends := make([]topiclog.Cursor, len(places)), make([]topiclog.Cursor, len(places))
-	faults := s.forEach(places, func(i int) (err error) {
-		starts[i], ends[i], err = s.logs.Bounds(ctx, places[i].topic, places[i].partition)
-		return err
-	})
-	for i := range groups {
-		g := &groups[i]
-		spent := 0
-		for j, p := range g.Partitions {
-			if len(g.Topics) == 0 || g.Topics[len(g.Topics)-1] != p.Topic {
-				g.Topics = append(g.Topics, p.Topic)
-			}
-			switch at, found := slices.BinarySearchFunc(places, topicPartition{p.Topic, p.Partition}, comparePartitions); {
-			case p.Offset == nil && (!s.exists(p) || s.topics[p.Topic].Partitions[p.Partition].State == topic.Starting): // it has no events
-			case !found || faults[at] != nil:
-				g.Unknown++
-			case p.Offset == nil: // only its member knows whether it has begun at the start or at the end
-				if starts[at].Offset < ends[at].Offset {
-					g.Unknown++
-					g.Uncommitted++
-				}
-			default:
-				lag := ends[at].Offset - min(max(*p.Offset, starts[at].Offset), ends[at].Offset)
-				g.Partitions[j].Lag = &lag
-				g.Lag += lag
-				if *p.Offset < starts[at].Offset {
-					spent++
-				}
-			}
-		}
-		s.noteDisplaced(ctx, g)
-		s.noteRestores(ctx, g)
-		s.isSpent[g.Name] = g.Problem == "" && g.Stopped == "" && spent == len(g.Partitions)
+	for _, wait := range waits {
+		_, _ = wait() // it has no result
 	}
 }
 
@@ -215,101 +222,6 @@ func (s *survey) exists(p client.KafkaGroupPartition) bool {
 
 func (s *survey) hasLeader(p client.KafkaGroupPartition) bool {
 	return s.exists(p) && s.topics[p.Topic].Partitions[p.Partition].Leader != 0
-}
-
-func summaryOf(name, owner, state string, generation int32, members int) client.KafkaGroup {
-	return client.KafkaGroup{Name: name, Owner: owner, State: state, Generation: generation, MemberCount: members, Topics: []string{}}
-}
-
-// List returns all groups with their lags. It has none if the cluster has never served Kafka's clients.
-// The lags that aren't known when ctx ends are left out.
-func (in *Inspector) List(ctx context.Context) ([]client.KafkaGroup, error) {
-	groups := []client.KafkaGroup{}
-	err := in.groups.List(ctx, func(name string, g *groupspb.Group) {
-		groups = append(groups, summaryOf(name, g.Owner, StateOfGroup(g), generationOf(g), len(g.Members)))
-	})
-	if err != nil && !errors.Is(err, ringactor.ErrNotFound) {
-		return nil, err
-	}
-	in.newSurvey().addLags(ctx, groups)
-	return groups, nil
-}
-
-func (s *survey) addLags(ctx context.Context, groups []client.KafkaGroup) {
-	var err error
-	for i := range groups {
-		if !errors.Is(err, ringactor.ErrUnavailable) { // or each of the others would wait as long
-			groups[i].Partitions, err = s.listedPartitions(ctx, &groups[i])
-		}
-		if err != nil {
-			groups[i].Problem = "its offsets can't be read: " + err.Error()
-		}
-	}
-	s.measure(ctx, groups)
-	for i := range groups {
-		groups[i].Partitions = nil
-	}
-}
-
-func (s *survey) listedPartitions(ctx context.Context, g *client.KafkaGroup) ([]client.KafkaGroupPartition, error) {
-	if g.MemberCount == 0 {
-		return s.offsetsOf(ctx, g.Name)
-	}
-	described, err := s.groups.Describe(ctx, g.Name)
-	if err != nil {
-		return nil, explainRead(g.Name, err)
-	}
-	return s.partitionsOf(ctx, g.Name, described)
-}
-
-// partitionsOf returns the partitions in which a group has offsets, and those that its members own, in order.
-func (s *survey) partitionsOf(ctx context.Context, group string, described *groupspb.Answer) (all []client.KafkaGroupPartition, _ error) {
-	committed, err := s.offsetsOf(ctx, group)
-	if err != nil || described.ProtocolType != ConsumerProtocol {
-		return committed, err
-	}
-	rows := map[topicPartition]client.KafkaGroupPartition{}
-	for _, p := range committed {
-		rows[topicPartition{p.Topic, p.Partition}] = p
-	}
-	for _, m := range described.Members {
-		for name, partition := range Assigned(m.Assignment) {
-			if p := (topicPartition{name, partition}); len(rows) < 2*MaxOffsets {
-				rows[p] = client.KafkaGroupPartition{Topic: name, Partition: partition, Offset: rows[p].Offset, Member: m.Id}
-			}
-		}
-	}
-	for _, p := range slices.SortedFunc(maps.Keys(rows), comparePartitions) {
-		if metadata.ValidTopicName(p.topic) == nil {
-			if _, err := s.topic(ctx, p.topic); err != nil {
-				return nil, err
-			}
-		}
-		all = append(all, rows[p])
-	}
-	return all, nil
-}
-
-// Describe returns a group with its members and its partitions. The lags that aren't known when ctx ends are left out.
-func (in *Inspector) Describe(ctx context.Context, name string) (*client.KafkaGroup, error) {
-	a, err := in.groups.Describe(ctx, name)
-	if err != nil {
-		return nil, explainRead(name, err)
-	}
-	s := in.newSurvey()
-	g := summaryOf(name, a.Owner, StateOf(a.Phase), a.Generation, len(a.Members))
-	if a.ConsumerGroup != nil {
-		g.State, g.Generation = StateOfGroup(a.ConsumerGroup), generationOf(a.ConsumerGroup)
-	}
-	for _, m := range a.Members {
-		g.Members = append(g.Members, client.KafkaMember{ID: m.Id, Instance: m.Instance, Client: m.Client, Host: m.Host})
-	}
-	if g.Partitions, err = s.partitionsOf(ctx, name, a); err != nil {
-		return nil, err
-	}
-	measured := []client.KafkaGroup{g}
-	s.measure(ctx, measured)
-	return &measured[0], nil
 }
 
 // Assigned iterates over the topics and partitions in a consumer's assignment, as far as that is well-formed. It has a version

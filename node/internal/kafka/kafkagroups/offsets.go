@@ -56,8 +56,14 @@ func (g group) commit(c *groupspb.Commit) Code {
 }
 
 func (g group) storeOffset(t *groupspb.TopicOffsets, o *groupspb.Offset, order *groupspb.Order) {
+	name := offsetName(t.Topic, o.Partition)
 	stored := &groupspb.StoredOffset{TopicId: t.TopicId, Offset: o.Offset, Metadata: o.Metadata, Epoch: o.Epoch, Order: order}
-	offsetItems.Put(g.turn, offsetName(t.Topic, o.Partition), stored)
+	stored.CommittedMs = g.now()
+	// An idle client repeats its commit every few seconds, and a new time would make each of them a write.
+	if old, ok := offsetItems.Get(g.turn, name); ok && old.TopicId == t.TopicId && old.Offset == o.Offset {
+		stored.CommittedMs = old.CommittedMs
+	}
+	offsetItems.Put(g.turn, name, stored)
 }
 
 // onOffsetsStored creates the group if necessary.
@@ -126,6 +132,7 @@ func (g group) readOffsets(r *groupspb.ReadOffsets) *groupspb.Answer {
 			}
 			last.Offsets = append(last.Offsets, &groupspb.Offset{
 				Partition: partition, Offset: stored.Offset, Metadata: stored.Metadata, Epoch: stored.Epoch, Order: stored.Order,
+				CommittedMs: stored.CommittedMs,
 			})
 		}
 	}

@@ -28,7 +28,7 @@ const (
 )
 
 // reviewer is the part of the tracker that reads all groups from time to time. It finds the members whose joins went to
-// another tracker, sets the metrics, deletes idle groups, and makes room in groups that have many offsets in deleted topics.
+// another tracker, sets the metrics, follows the lags, deletes idle groups, and makes room in groups that have many offsets in deleted topics.
 type reviewer struct {
 	reviews   uint64 // that have begun
 	cancel    func() // ends the step that runs
@@ -36,7 +36,8 @@ type reviewer struct {
 	// stoppedGroups is how many groups waited for a reset at the last review.
 	stoppedGroups int
 	// usage is what was last reported about the limits.
-	usage actors.Problem
+	usage  actors.Problem
+	trends trends
 
 	metrics                              actors.Metrics
 	groupCount, memberCount, unknownLags actors.Gauge
@@ -132,7 +133,7 @@ func (st *sessionTracker) measureLags(ctx actor.Context, groups []client.KafkaGr
 		surplus, kept := splitForRoom(idle, len(groups))
 		st.client.dropIdle(ctx, surplus, "the cluster needs room for other groups")
 		s := NewInspector(st.client).newSurvey()
-		s.addLags(ctx, groups)
+		s.addLags(ctx, groups, nil)
 		spent := slices.DeleteFunc(kept, func(g idleGroup) bool { return !s.isSpent[g.name] })
 		st.client.dropIdle(ctx, spent, "the logs no longer have the records at its offsets")
 		for _, o := range s.outdated {
@@ -140,10 +141,20 @@ func (st *sessionTracker) measureLags(ctx actor.Context, groups []client.KafkaGr
 		}
 		return func(ctx actor.Context) {
 			st.reportStopped(groups)
-			st.reportLags(groups)
+			st.trends = st.trends.after(groups, s.standings, actors.EnvOf(ctx).Now())
+			st.reportLags(withoutUnassigned(groups, s.standings))
 			st.reviewAfter(ctx, reviewInterval)
 		}
 	})
+}
+
+// withoutUnassigned leaves out the uncommitted partitions that no member has. The group may begin at their end, or never
+// read them, so they are no reason for an alert.
+func withoutUnassigned(groups []client.KafkaGroup, standings map[string]standing) []client.KafkaGroup {
+	for i := range groups {
+		groups[i].Unknown -= standings[groups[i].Name].unassigned
+	}
+	return groups
 }
 
 // reportLags replaces the series. A group whose lag is unknown has none, because 0 would look healthy.

@@ -79,6 +79,8 @@ func (st *sessionTracker) Receive(ctx actor.Context) {
 			g.sessions[m.Member].renew()
 		}
 		ctx.Respond(&groupspb.Answer{})
+	case *groupspb.ReadTrends:
+		ctx.Respond(st.trends.answer(m))
 	case *nodeview.Members:
 		if m.Changed != nil && m.Changed.GetState() != membership.State_STATE_ALIVE {
 			st.extendSessions()

@@ -18,8 +18,7 @@ import (
 
 // MayDescribeTopic reports whether the client may know that a topic exists, and see its partitions and settings.
 func (c *Call) MayDescribeTopic(topic string) bool {
-	role := c.Principal.Role
-	return role.MayProduce(topic) || role.MayConsume(topic) || role.MayManage(topic) || role.Allows(access.ReadOnly)
+	return c.Principal.Role.MayDescribeTopic(topic)
 }
 
 // CheckProduce refuses a client that may not write to a topic, and audits that.

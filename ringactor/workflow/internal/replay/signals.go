@@ -55,7 +55,7 @@ func (s Signal[T]) ReceiveUntil(w *Run, deadline time.Time) (T, error) {
 	if next.readyAt() != 0 {
 		return Get[T](next)
 	}
-	return s.race(w, next, w.At(deadline), "by "+deadline.UTC().Format(time.RFC3339))
+	return s.race(w, next, w.timeoutAt(deadline, s.Name), "by "+deadline.UTC().Format(time.RFC3339))
 }
 
 // Receive waits for the next signal. It sets a timer only if there is a timeout, and no signal is unread.
@@ -64,7 +64,7 @@ func (s Signal[T]) Receive(w *Run, timeout time.Duration) (T, error) {
 	if next.readyAt() != 0 || timeout == 0 {
 		return Get[T](next)
 	}
-	return s.race(w, next, w.After(timeout), "within "+timeout.String())
+	return s.race(w, next, w.timeoutAfter(timeout, s.Name), "within "+timeout.String())
 }
 
 func (s Signal[T]) race(w *Run, next, timer *Future, when string) (none T, _ error) {

@@ -19,13 +19,19 @@ func StartChild[Out any](w *Run, s stored.Step, what effects.Work) *Future {
 }
 
 // After takes the step of a timer that counts from its turn.
-func (w *Run) After(d time.Duration) *Future {
-	return w.Take(stored.Step{Sort: stored.Timer}, effects.Work{Delay: d, Due: w.now.Add(d)})
+func (w *Run) After(d time.Duration) *Future { return w.timeoutAfter(d, "") }
+
+// timeoutAfter is After for the timer that limits the wait for a signal.
+func (w *Run) timeoutAfter(d time.Duration, signal string) *Future {
+	return w.Take(stored.Step{Sort: stored.Timer, Shown: signal}, effects.Work{Delay: d, Due: w.now.Add(d)})
 }
 
 // At takes the step of a timer with a fixed end.
-func (w *Run) At(t time.Time) *Future {
-	return w.Take(stored.Step{Sort: stored.Timer}, effects.Work{Delay: t.Sub(w.now), Due: t, IsFixed: true})
+func (w *Run) At(t time.Time) *Future { return w.timeoutAt(t, "") }
+
+// timeoutAt is At for the timer that limits the wait for a signal.
+func (w *Run) timeoutAt(t time.Time, signal string) *Future {
+	return w.Take(stored.Step{Sort: stored.Timer, Shown: signal}, effects.Work{Delay: t.Sub(w.now), Due: t, IsFixed: true})
 }
 
 // confirmStart keeps the run open until a detached child has had the turn of its start. Answers keep their order, so

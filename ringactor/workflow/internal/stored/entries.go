@@ -35,7 +35,7 @@ type Step struct {
 	Since, Round int
 	// Joins says that an earlier call may have started the child. Reused says that something else has.
 	Joins, Reused bool
-	// Shown is the beginning of its input, for the console.
+	// Shown is the beginning of its input, for the console. For a timer, it is the signal whose wait the timer limits.
 	Shown  string
 	Policy ChildPolicy
 	// Child is set in a call that goes to a child, whatever its id. It is the number of the child's step, plus 1.

@@ -96,7 +96,7 @@ func TestPageInBrowser(t *testing.T) {
 	u.Wait("the selected partition", `document.getElementById(document.querySelector(".ring").getAttribute("aria-activedescendant"))?.getAttribute("aria-label") === "Partition 1: led by node1"`)
 	u.Press("Escape")
 	u.lacks(".ring [aria-selected=true]", "")
-	u.Wait("that all groups are healthy", `/Groups([1-9]\d*) of \1 healthy$/.test(document.querySelector(".facts").textContent)`)
+	u.Wait("that all groups are healthy", `/Raft groups([1-9]\d*) of \1 healthy$/.test(document.querySelector(".facts").textContent)`)
 	u.lacks(".dev", "")
 	u.look("cluster", 1280, "light")
 	u.checkErrors()

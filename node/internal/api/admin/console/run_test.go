@@ -156,7 +156,7 @@ func steerRuns(u *user, shop *shoptest.Shop) {
 	u.click("dialog button", "Send signal")
 	u.shows(".result", "posted with <b>two</b>")
 	u.shows(".timeline .arrived", "Stamp")
-	u.shows(".timeline .cancelled", "Timer")
+	u.shows(".timeline .cancelled", "Wait for the signal Stamp")
 	u.look("run", 1280, "dark")
 	audited(shop, "alice", "/v1/kinds/letter/keys/signalled/Stamp", "ok")
 
@@ -165,6 +165,8 @@ func steerRuns(u *user, shop *shoptest.Shop) {
 		u.click(".title button", verb+" run")
 		u.confirm(verb+" the run", id)
 		u.shows(".about .phase", id)
+		u.lacks(".about", "waits for")
+		u.shows(".timeline", "Wait for the signal Stamp")
 		audited(shop, "alice", "/v1/kinds/letter/keys/"+id+"/"+verb, "ok")
 	}
 	u.visit("#/kinds/letter/runs/none", "none")

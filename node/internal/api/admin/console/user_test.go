@@ -35,7 +35,7 @@ func (u *user) enter(token string) {
 	u.Wait("the form for the token", `document.activeElement?.id === "token"`)
 	u.Write(token)
 	u.Press("Enter")
-	u.shows("header nav", "App")
+	u.shows("header nav", "Topics")
 }
 
 // become changes the token, and stays on the page.

@@ -776,8 +776,10 @@ type StoredOffset struct {
 	Offset   int64                  `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
 	Metadata []byte                 `protobuf:"bytes,3,opt,name=metadata,proto3" json:"metadata,omitempty"`
 	// The highest leader epoch of the topic, as the committing node knew it.
-	Epoch         uint64 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	Order         *Order `protobuf:"bytes,5,opt,name=order,proto3" json:"order,omitempty"`
+	Epoch uint64 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Order *Order `protobuf:"bytes,5,opt,name=order,proto3" json:"order,omitempty"`
+	// When a commit last changed the offset, in Unix milliseconds. Older versions ignore it, and store 0.
+	CommittedMs   int64 `protobuf:"varint,6,opt,name=committed_ms,json=committedMs,proto3" json:"committed_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -845,6 +847,13 @@ func (x *StoredOffset) GetOrder() *Order {
 		return x.Order
 	}
 	return nil
+}
+
+func (x *StoredOffset) GetCommittedMs() int64 {
+	if x != nil {
+		return x.CommittedMs
+	}
+	return 0
 }
 
 // Order says when an offset was sent, in a group whose Mark counts. It needs feature level 13.
@@ -967,8 +976,9 @@ type Offset struct {
 	Partition     int32                  `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
 	Offset        int64                  `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
 	Metadata      []byte                 `protobuf:"bytes,3,opt,name=metadata,proto3" json:"metadata,omitempty"`
-	Epoch         uint64                 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"` // as in StoredOffset
-	Order         *Order                 `protobuf:"bytes,5,opt,name=order,proto3" json:"order,omitempty"`  // never in a request
+	Epoch         uint64                 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`                                // as in StoredOffset
+	Order         *Order                 `protobuf:"bytes,5,opt,name=order,proto3" json:"order,omitempty"`                                 // never in a request
+	CommittedMs   int64                  `protobuf:"varint,6,opt,name=committed_ms,json=committedMs,proto3" json:"committed_ms,omitempty"` // as in StoredOffset, and never in a request
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1036,6 +1046,13 @@ func (x *Offset) GetOrder() *Order {
 		return x.Order
 	}
 	return nil
+}
+
+func (x *Offset) GetCommittedMs() int64 {
+	if x != nil {
+		return x.CommittedMs
+	}
+	return 0
 }
 
 // Caller says who sends a request. A client that is no member has the generation -1.
@@ -2521,7 +2538,9 @@ type Answer struct {
 	// For ReadOffsets and Describe: the group has a Mark.
 	IsMarked bool `protobuf:"varint,20,opt,name=is_marked,json=isMarked,proto3" json:"is_marked,omitempty"`
 	// For a CheckCommit: that of the Mark.
-	PlainCommits  uint64 `protobuf:"varint,21,opt,name=plain_commits,json=plainCommits,proto3" json:"plain_commits,omitempty"`
+	PlainCommits uint64 `protobuf:"varint,21,opt,name=plain_commits,json=plainCommits,proto3" json:"plain_commits,omitempty"`
+	// For ReadTrends, with next.
+	Trends        []*Trend `protobuf:"bytes,22,rep,name=trends,proto3" json:"trends,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2701,6 +2720,13 @@ func (x *Answer) GetPlainCommits() uint64 {
 		return x.PlainCommits
 	}
 	return 0
+}
+
+func (x *Answer) GetTrends() []*Trend {
+	if x != nil {
+		return x.Trends
+	}
+	return nil
 }
 
 type MemberView struct {
@@ -2901,6 +2927,201 @@ func (x *Renew) GetMember() string {
 	return ""
 }
 
+// ReadTrends asks the tracker how lags have moved. Older versions don't answer.
+type ReadTrends struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// With a group, the answer has its trend with the samples. Without, it has a page of the groups that stall or whose lag moves.
+	Group string `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	// The Answer.next of the page before.
+	From          string `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadTrends) Reset() {
+	*x = ReadTrends{}
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadTrends) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadTrends) ProtoMessage() {}
+
+func (x *ReadTrends) ProtoReflect() protoreflect.Message {
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadTrends.ProtoReflect.Descriptor instead.
+func (*ReadTrends) Descriptor() ([]byte, []int) {
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *ReadTrends) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *ReadTrends) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
+// Trend is what the tracker's reviews have seen of a group. It is never stored.
+type Trend struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Group string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	// A hash of the names of the topics that the samples cover.
+	Topics uint64 `protobuf:"fixed64,2,opt,name=topics,proto3" json:"topics,omitempty"`
+	// The sum of the group's offsets at the last review.
+	Progress uint64 `protobuf:"varint,3,opt,name=progress,proto3" json:"progress,omitempty"`
+	// When the lag began to grow without a commit, or 0 if the group doesn't count as stalled.
+	StalledSinceMs int64        `protobuf:"varint,4,opt,name=stalled_since_ms,json=stalledSinceMs,proto3" json:"stalled_since_ms,omitempty"`
+	LagPerSecond   float64      `protobuf:"fixed64,5,opt,name=lag_per_second,json=lagPerSecond,proto3" json:"lag_per_second,omitempty"`
+	Samples        []*LagSample `protobuf:"bytes,6,rep,name=samples,proto3" json:"samples,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *Trend) Reset() {
+	*x = Trend{}
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Trend) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Trend) ProtoMessage() {}
+
+func (x *Trend) ProtoReflect() protoreflect.Message {
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Trend.ProtoReflect.Descriptor instead.
+func (*Trend) Descriptor() ([]byte, []int) {
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *Trend) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *Trend) GetTopics() uint64 {
+	if x != nil {
+		return x.Topics
+	}
+	return 0
+}
+
+func (x *Trend) GetProgress() uint64 {
+	if x != nil {
+		return x.Progress
+	}
+	return 0
+}
+
+func (x *Trend) GetStalledSinceMs() int64 {
+	if x != nil {
+		return x.StalledSinceMs
+	}
+	return 0
+}
+
+func (x *Trend) GetLagPerSecond() float64 {
+	if x != nil {
+		return x.LagPerSecond
+	}
+	return 0
+}
+
+func (x *Trend) GetSamples() []*LagSample {
+	if x != nil {
+		return x.Samples
+	}
+	return nil
+}
+
+type LagSample struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	AtMs          int64                  `protobuf:"varint,1,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
+	Lag           uint64                 `protobuf:"varint,2,opt,name=lag,proto3" json:"lag,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LagSample) Reset() {
+	*x = LagSample{}
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LagSample) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LagSample) ProtoMessage() {}
+
+func (x *LagSample) ProtoReflect() protoreflect.Message {
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LagSample.ProtoReflect.Descriptor instead.
+func (*LagSample) Descriptor() ([]byte, []int) {
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *LagSample) GetAtMs() int64 {
+	if x != nil {
+		return x.AtMs
+	}
+	return 0
+}
+
+func (x *LagSample) GetLag() uint64 {
+	if x != nil {
+		return x.Lag
+	}
+	return 0
+}
+
 var File_node_internal_kafka_kafkagroups_groupspb_groups_proto protoreflect.FileDescriptor
 
 const file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDesc = "" +
@@ -2980,26 +3201,28 @@ const file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\n" +
 	"Assignment\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\tR\x06member\x12\x12\n" +
-	"\x04data\x18\x02 \x01(\fR\x04data\"\xa7\x01\n" +
+	"\x04data\x18\x02 \x01(\fR\x04data\"\xca\x01\n" +
 	"\fStoredOffset\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\tR\atopicId\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x1a\n" +
 	"\bmetadata\x18\x03 \x01(\fR\bmetadata\x12\x14\n" +
 	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\x122\n" +
-	"\x05order\x18\x05 \x01(\v2\x1c.rivven.kafkagroups.v1.OrderR\x05order\"@\n" +
+	"\x05order\x18\x05 \x01(\v2\x1c.rivven.kafkagroups.v1.OrderR\x05order\x12!\n" +
+	"\fcommitted_ms\x18\x06 \x01(\x03R\vcommittedMs\"@\n" +
 	"\x05Order\x12#\n" +
 	"\rplain_commits\x18\x01 \x01(\x04R\fplainCommits\x12\x12\n" +
 	"\x04sent\x18\x02 \x01(\x04R\x04sent\"x\n" +
 	"\fTopicOffsets\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\tR\atopicId\x127\n" +
-	"\aoffsets\x18\x03 \x03(\v2\x1d.rivven.kafkagroups.v1.OffsetR\aoffsets\"\xa4\x01\n" +
+	"\aoffsets\x18\x03 \x03(\v2\x1d.rivven.kafkagroups.v1.OffsetR\aoffsets\"\xc7\x01\n" +
 	"\x06Offset\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x1a\n" +
 	"\bmetadata\x18\x03 \x01(\fR\bmetadata\x12\x14\n" +
 	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\x122\n" +
-	"\x05order\x18\x05 \x01(\v2\x1c.rivven.kafkagroups.v1.OrderR\x05order\"\xb8\x01\n" +
+	"\x05order\x18\x05 \x01(\v2\x1c.rivven.kafkagroups.v1.OrderR\x05order\x12!\n" +
+	"\fcommitted_ms\x18\x06 \x01(\x03R\vcommittedMs\"\xb8\x01\n" +
 	"\x06Caller\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\tR\x06member\x12\x1a\n" +
 	"\binstance\x18\x02 \x01(\tR\binstance\x12\x1e\n" +
@@ -3118,7 +3341,7 @@ const file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\x06Expire\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\tR\x06member\"\v\n" +
 	"\tPhaseOver\"\x0f\n" +
-	"\rRetentionOver\"\xbe\x06\n" +
+	"\rRetentionOver\"\xf4\x06\n" +
 	"\x06Answer\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x122\n" +
 	"\x05phase\x18\x02 \x01(\x0e2\x1c.rivven.kafkagroups.v1.PhaseR\x05phase\x12\x1e\n" +
@@ -3146,7 +3369,8 @@ const file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"intervalMs\x12C\n" +
 	"\x0econsumer_group\x18\x13 \x01(\v2\x1c.rivven.kafkagroups.v1.GroupR\rconsumerGroup\x12\x1b\n" +
 	"\tis_marked\x18\x14 \x01(\bR\bisMarked\x12#\n" +
-	"\rplain_commits\x18\x15 \x01(\x04R\fplainCommits\"\xa0\x01\n" +
+	"\rplain_commits\x18\x15 \x01(\x04R\fplainCommits\x124\n" +
+	"\x06trends\x18\x16 \x03(\v2\x1c.rivven.kafkagroups.v1.TrendR\x06trends\"\xa0\x01\n" +
 	"\n" +
 	"MemberView\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
@@ -3164,7 +3388,21 @@ const file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"session_ms\x18\x03 \x01(\x05R\tsessionMs\"5\n" +
 	"\x05Renew\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x16\n" +
-	"\x06member\x18\x02 \x01(\tR\x06member*P\n" +
+	"\x06member\x18\x02 \x01(\tR\x06member\"6\n" +
+	"\n" +
+	"ReadTrends\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
+	"\x04from\x18\x02 \x01(\tR\x04from\"\xdd\x01\n" +
+	"\x05Trend\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x16\n" +
+	"\x06topics\x18\x02 \x01(\x06R\x06topics\x12\x1a\n" +
+	"\bprogress\x18\x03 \x01(\x04R\bprogress\x12(\n" +
+	"\x10stalled_since_ms\x18\x04 \x01(\x03R\x0estalledSinceMs\x12$\n" +
+	"\x0elag_per_second\x18\x05 \x01(\x01R\flagPerSecond\x12:\n" +
+	"\asamples\x18\x06 \x03(\v2 .rivven.kafkagroups.v1.LagSampleR\asamples\"2\n" +
+	"\tLagSample\x12\x13\n" +
+	"\x05at_ms\x18\x01 \x01(\x03R\x04atMs\x12\x10\n" +
+	"\x03lag\x18\x02 \x01(\x04R\x03lag*P\n" +
 	"\x05Phase\x12\x0f\n" +
 	"\vPHASE_EMPTY\x10\x00\x12\x11\n" +
 	"\rPHASE_JOINING\x10\x01\x12\x11\n" +
@@ -3184,7 +3422,7 @@ func file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP() []
 }
 
 var file_node_internal_kafka_kafkagroups_groupspb_groups_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
+var file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
 var file_node_internal_kafka_kafkagroups_groupspb_groups_proto_goTypes = []any{
 	(Phase)(0),                   // 0: rivven.kafkagroups.v1.Phase
 	(*Group)(nil),                // 1: rivven.kafkagroups.v1.Group
@@ -3226,6 +3464,9 @@ var file_node_internal_kafka_kafkagroups_groupspb_groups_proto_goTypes = []any{
 	(*MemberView)(nil),           // 37: rivven.kafkagroups.v1.MemberView
 	(*Admit)(nil),                // 38: rivven.kafkagroups.v1.Admit
 	(*Renew)(nil),                // 39: rivven.kafkagroups.v1.Renew
+	(*ReadTrends)(nil),           // 40: rivven.kafkagroups.v1.ReadTrends
+	(*Trend)(nil),                // 41: rivven.kafkagroups.v1.Trend
+	(*LagSample)(nil),            // 42: rivven.kafkagroups.v1.LagSample
 }
 var file_node_internal_kafka_kafkagroups_groupspb_groups_proto_depIdxs = []int32{
 	0,  // 0: rivven.kafkagroups.v1.Group.phase:type_name -> rivven.kafkagroups.v1.Phase
@@ -3260,11 +3501,13 @@ var file_node_internal_kafka_kafkagroups_groupspb_groups_proto_depIdxs = []int32
 	2,  // 29: rivven.kafkagroups.v1.Answer.subscription:type_name -> rivven.kafkagroups.v1.Subscription
 	29, // 30: rivven.kafkagroups.v1.Answer.assigned:type_name -> rivven.kafkagroups.v1.TopicPartitions
 	1,  // 31: rivven.kafkagroups.v1.Answer.consumer_group:type_name -> rivven.kafkagroups.v1.Group
-	32, // [32:32] is the sub-list for method output_type
-	32, // [32:32] is the sub-list for method input_type
-	32, // [32:32] is the sub-list for extension type_name
-	32, // [32:32] is the sub-list for extension extendee
-	0,  // [0:32] is the sub-list for field type_name
+	41, // 32: rivven.kafkagroups.v1.Answer.trends:type_name -> rivven.kafkagroups.v1.Trend
+	42, // 33: rivven.kafkagroups.v1.Trend.samples:type_name -> rivven.kafkagroups.v1.LagSample
+	34, // [34:34] is the sub-list for method output_type
+	34, // [34:34] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_node_internal_kafka_kafkagroups_groupspb_groups_proto_init() }
@@ -3279,7 +3522,7 @@ func file_node_internal_kafka_kafkagroups_groupspb_groups_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDesc), len(file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   39,
+			NumMessages:   42,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

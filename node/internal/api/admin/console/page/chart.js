@@ -6,7 +6,6 @@ const width = 200;
 const height = 40;
 const headroom = 1.1;
 const minSpan = 60_000;
-const maxGap = 20_000; // between two samples that a line connects
 
 // spanOf returns how many milliseconds a chart of these samples covers.
 export const spanOf = (samples) => Math.max(minSpan, samples.length ? samples.at(-1).at - samples[0].at : 0);
@@ -15,7 +14,7 @@ export const spanOf = (samples) => Math.max(minSpan, samples.length ? samples.at
 export const peakOf = (samples, series) => Math.max(0, ...samples.map((sample) => series(sample) ?? 0));
 
 // stretches returns the lists of points between the gaps.
-function stretches(samples, series, top) {
+function stretches(samples, series, top, maxGap) {
   const all = [];
   const [end, span] = [samples.at(-1)?.at, spanOf(samples)];
   let previous = -Infinity;
@@ -31,16 +30,16 @@ function stretches(samples, series, top) {
 const line = (points) => `M${points[0]}L${points.join("L")}`;
 const area = (points) => `M${points[0][0]},${height}L${points.join("L")}V${height}Z`;
 
-// chart draws a series, and a second one that stays below it.
-export function chart(label, samples, series, lower) {
+// chart draws a series, and a second one that stays below it. No line connects samples that are more than maxGap ms apart.
+export function chart(label, samples, series, lower, maxGap = 20_000) {
   const top = peakOf(samples, series) * headroom || 1;
-  const main = stretches(samples, series, top);
+  const main = stretches(samples, series, top, maxGap);
   return s(
     "svg",
     { class: "chart", viewBox: `0 0 ${width} ${height}`, preserveAspectRatio: "none", role: "img", "aria-label": label },
     s("path", { class: "axis", d: `M0,${height}H${width}` }),
     s("path", { class: "area", d: main.map(area).join("") }),
-    lower && s("path", { class: "line lower", d: stretches(samples, lower, top).map(line).join("") }),
+    lower && s("path", { class: "line lower", d: stretches(samples, lower, top, maxGap).map(line).join("") }),
     s("path", { class: "line", d: main.map(line).join("") }),
     s("path", { class: "last", d: main.length ? line(main.at(-1).slice(-1)) : "" }),
   );

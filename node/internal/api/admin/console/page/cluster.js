@@ -2,15 +2,16 @@
 
 import { kindPath, withQuery } from "./api.js";
 import { devSection } from "./dev.js";
+import { disksSection } from "./disks.js";
 import { h, s } from "./dom.js";
 import { backupFact, nodesFact, verdictSection } from "./findings.js";
 import { clock, count, duration, plural, sentence } from "./format.js";
 import { collectionsOf, groupOf, messageOf, nodesOf, partitionsOf, sharesOf, stateName, tally } from "./model.js";
-import { chip, command, fact } from "./parts.js";
+import { chip, command, fact, link } from "./parts.js";
 import { readPath } from "./reads.js";
 import { describe, ring } from "./ring.js";
-import { clusterUrl, go } from "./routes.js";
-import { state } from "./state.js";
+import { clusterUrl, go, parameter, topicUrl } from "./routes.js";
+import { nodeName as nameOf, state } from "./state.js";
 
 const partitionsInterval = 5_000;
 const allTopics = 100_000; // the most that a cluster can have
@@ -24,7 +25,7 @@ function facts() {
     nodesFact(),
     fact("Leader", leader ? leader.name || `node ${leader.id}` : "none", `term ${status.term}`),
     fact("Partitions", count(status.kinds.reduce((sum, kind) => sum + kind.partitions, status.topic_summary.partitions)), `in ${plural(status.kinds.length, "kind")}, ${plural(status.topic_summary.topics, "topic")}`),
-    fact("Groups", `${count(groups.healthy)} of ${count(groups.total)}`, ["healthy", ...groups.others].join(", ")),
+    fact("Raft groups", `${count(groups.healthy)} of ${count(groups.total)}`, ["healthy", ...groups.others].join(", ")),
     tracked.total > 0 && fact("Tracked partitions", `${count(tracked.healthy)} of ${count(tracked.total)}`, ["healthy", ...tracked.others].join(", ")),
     status.balance_paused && fact("Balance", "paused", "repairs and drains go on"),
     backupFact(),
@@ -82,7 +83,7 @@ function legend(shares) {
 
 const maxRows = 1000;
 
-function partitionTable(partitions, nameOf) {
+function partitionTable(partitions) {
   return h(
     "details",
     {},
@@ -126,7 +127,8 @@ function topicNames() {
 function partitions() {
   const collections = collectionsOf(state.status, topicNames());
   const heading = h("h2", { id: "partitions" }, "Partitions");
-  if (!collections.length) {
+  const asked = ["topic", "kind"].find(parameter);
+  if (!collections.length && !asked) {
     return h(
       "section",
       { class: "partitions", "aria-labelledby": "partitions" },
@@ -135,23 +137,36 @@ function partitions() {
       h("p", {}, command("rivven-node topics create orders --partitions 6")),
     );
   }
-  const selected = collections.find(({ type, name }) => state.route.query.get(type) === name) ?? collections[0];
+  const selected = asked ? collections.find(({ type, name }) => type === asked && name === parameter(asked)) : collections[0];
   const option = (collection) => h("option", { value: collection.id, selected: collection === selected }, collection.name);
   const group = (label, type) => {
     const options = collections.filter((collection) => collection.type === type).map(option);
     return options.length > 0 && h("optgroup", { label }, options);
   };
-  const path = selected.type === "kind" ? kindPath(selected.name, [], { stale: true }) : withQuery("v1/status", { summary: true, topic: selected.name });
-  const list = partitionsOf(selected, readPath(path, partitionsInterval).answer);
-  const nameOf = (id) => state.status.nodes.find((node) => node.id === id)?.name || `node ${id}`;
-  const shares = list && sharesOf(list, state.status.nodes);
+  const none = !selected && h("option", { selected: true, disabled: true }, "Choose one");
+  const chooser = h("select", { onchange: select }, none, group("Topics", "topic"), group("Kinds", "kind"));
+  const missing = `The cluster has no ${asked} ${JSON.stringify(parameter(asked))}.`;
   return h(
     "section",
     { class: "partitions", "aria-labelledby": "partitions" },
-    h("div", { class: "heading" }, heading, h("label", { class: "select" }, h("span", { class: "hidden" }, "Kind or topic"), h("select", { onchange: select }, group("Kinds", "kind"), group("Topics", "topic")))),
-    !list && h("p", { class: "empty" }, `Reading the partitions of ${selected.name}.`),
-    list && [ring(selected, list, shares, { colors: state.colors, active: state.partition, node: state.node, nameOf }), legend(shares), topicHealth(selected, list), partitionTable(list, nameOf)],
+    h("div", { class: "heading" }, heading, h("label", { class: "select" }, h("span", { class: "hidden" }, "Kind or topic"), chooser)),
+    selected ? placement(selected) : h("p", { class: "empty fault", role: "alert" }, missing),
   );
+}
+
+function placement(selected) {
+  const { type, name } = selected;
+  const path = type === "kind" ? kindPath(name, [], { stale: true }) : withQuery("v1/status", { summary: true, topic: name });
+  const list = partitionsOf(selected, readPath(path, partitionsInterval).answer);
+  if (!list) return h("p", { class: "empty" }, `Reading the partitions of ${name}.`);
+  const shares = sharesOf(list, state.status.nodes);
+  return [
+    ring(selected, list, shares, { colors: state.colors, active: state.partition, node: state.node, nameOf }),
+    legend(shares),
+    topicHealth(selected, list),
+    partitionTable(list),
+    type === "topic" && h("p", { class: "pager" }, link(topicUrl(name), `Records and groups of ${name}`)),
+  ];
 }
 
 const filters = { all: "All", nodes: "Nodes", elections: "Elections", moves: "Moves" };
@@ -182,4 +197,4 @@ function events() {
   );
 }
 
-export const clusterPage = () => h("div", { class: "cluster-page" }, verdictSection(facts()), nodes(), partitions(), events());
+export const clusterPage = () => h("div", { class: "cluster-page" }, verdictSection(facts()), nodes(), partitions(), events(), disksSection());

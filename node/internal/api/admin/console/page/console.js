@@ -3,9 +3,10 @@
 import { patch, visible } from "./dom.js";
 import { frame, titleOf } from "./frame.js";
 import { refresh } from "./live.js";
+import { updateMounts } from "./mount.js";
 import "./pointer.js";
 import { startReads } from "./reads.js";
-import { routeOf } from "./routes.js";
+import { presentRoute } from "./routes.js";
 import { drawWith, render, state } from "./state.js";
 
 let arrived = false; // on another page, whose heading gets the focus
@@ -34,13 +35,14 @@ drawWith(() => {
   const before = document.activeElement;
   const section = sectionOf(before);
   patch(document.getElementById("app"), frame());
+  updateMounts();
   moveFocus(before, section);
   document.title = visible(titleOf());
   startReads();
 });
 
 addEventListener("hashchange", () => {
-  const route = routeOf(location.hash);
+  const route = presentRoute();
   const section = sectionOf(document.activeElement);
   arrived = route.path !== state.route.path;
   aiming = true;
@@ -60,6 +62,6 @@ document.addEventListener("visibilitychange", () => {
   if (!document.hidden) refresh();
 });
 
-state.route = routeOf(location.hash);
+state.route = presentRoute();
 render();
 refresh();

@@ -44,7 +44,7 @@ export function patch(element, wanted) {
   for (const { name, value } of wanted.attributes) {
     if (element.getAttribute(name) !== value && name !== kept) element.setAttribute(name, value);
   }
-  patchChildren(element, wanted);
+  if (!element.hasAttribute("data-mounted")) patchChildren(element, wanted); // see mount.js
   if (element.nodeName === "SELECT" && element !== document.activeElement) {
     const selected = element.querySelector("option[selected]");
     if (selected) element.value = selected.value;

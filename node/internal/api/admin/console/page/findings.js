@@ -5,11 +5,12 @@ import { h } from "./dom.js";
 import { duration, sentence } from "./format.js";
 import { verdictOf } from "./model.js";
 import { command, fact, link, symbol, withCommands } from "./parts.js";
-import { clusterUrl, coordinationUrl, kindUrl, logsUrl } from "./routes.js";
+import { clusterUrl, coordinationUrl, groupsUrl, kindUrl, topicsUrl } from "./routes.js";
 import { state } from "./state.js";
 
 const maxFindings = 8;
 const maxKinds = 4; // that a finding links to
+const aboutGroups = ["consumer_stuck", "kafka_group_stopped", "kafka_groups_limit"];
 const aboutLogs = ["disk_full", "topic_disk_low", "topic_events_lost", "topic_copy_damaged", "topic_expiry_waits", "cleaner_stalled"];
 
 function linksOf({ cause, kinds = [], topics = [], nodes = [] }) {
@@ -17,8 +18,8 @@ function linksOf({ cause, kinds = [], topics = [], nodes = [] }) {
   const links = kinds.slice(0, maxKinds).map((kind) => (name ? link(kindUrl(kind, query), `${name} of ${kind}`) : link(clusterUrl({ kind }), `Partitions of ${kind}`)));
   links.push(...topics.slice(0, maxKinds).map((topic) => link(clusterUrl({ topic }), `Partitions of ${topic}`)));
   if (cause === "activities_waiting") links.push(link(coordinationUrl({ list: "limits" }), "Limits"));
-  if (cause === "consumer_stuck") links.push(link(logsUrl(), "Consumers"));
-  if (aboutLogs.includes(cause)) links.push(link(logsUrl(), "Logs and disks"));
+  if (aboutGroups.includes(cause)) links.push(link(groupsUrl({ sort: "lag" }), "Groups"));
+  if (aboutLogs.includes(cause)) links.push(link(topicsUrl({ sort: "size" }), "Largest topics"), link(clusterUrl(), "Disks"));
   if (nodes.length && !(name && kinds.length)) links.push(link(clusterUrl({ node: nodes }), `${nodes.length > 1 ? "Nodes" : "Node"} ${nodes.join(", ")}`));
   return links.length || state.route.page === "cluster" ? links : [link(clusterUrl(), "Cluster")];
 }

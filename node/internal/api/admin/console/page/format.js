@@ -10,6 +10,9 @@ export function size(bytes) {
   return power ? `${(bytes / 1024 ** power).toFixed(1)} ${"KMGT"[power - 1]}iB` : `${bytes} B`;
 }
 
+export const sizeOrUnknown = (bytes) => (bytes < 0 ? "unknown" : size(bytes));
+export const flow = (bytes) => `${size(Math.round(bytes))}/s`;
+
 export function duration(ms) {
   if (ms < 1) return "<1 ms";
   if (ms < 1000) return `${Math.round(ms)} ms`;

@@ -2,26 +2,44 @@
 
 import { token } from "./api.js";
 import { clusterPage } from "./cluster.js";
+import { consumerPage } from "./consumer.js";
 import { coordinationPage } from "./coordination.js";
 import { devSection } from "./dev.js";
 import { dialog, notice } from "./dialog.js";
 import { h } from "./dom.js";
 import { clock, sentence } from "./format.js";
+import { groupPage } from "./group.js";
+import { groupsPage } from "./groups.js";
 import { keyPage } from "./key.js";
 import { kindPage } from "./kind.js";
 import { onUnauthorized, refresh } from "./live.js";
-import { logsPage } from "./logs.js";
 import { verdictOf } from "./model.js";
 import { overviewPage } from "./overview.js";
 import { button, command, empty, symbol, title, withCommands } from "./parts.js";
-import { appUrl, clusterUrl, coordinationUrl, logsUrl } from "./routes.js";
+import { appUrl, clusterUrl, coordinationUrl, groupsUrl, topicsUrl, transactionsUrl } from "./routes.js";
 import { runPage } from "./run.js";
-import { kindNamed, state } from "./state.js";
+import { isReady, isTeam, kindNamed, state } from "./state.js";
+import { topicPage } from "./topic.js";
+import { topicsPage } from "./topics.js";
+import { transactionsPage } from "./transactions.js";
+
+// areas are the entries of the navigation, each with the pages that belong to it.
+const areas = [
+  { name: "App", href: appUrl(), pages: ["app", "kind", "key", "run"] },
+  { name: "Cluster", href: clusterUrl(), pages: ["cluster"] },
+  { name: "Topics", href: topicsUrl(), pages: ["topics", "topic"], isForTeams: true },
+  { name: "Groups", href: groupsUrl(), pages: ["groups", "group", "consumer"], isForTeams: true },
+  { name: "Transactions", href: transactionsUrl(), pages: ["transactions"], isForTeams: true },
+  { name: "Coordination", href: coordinationUrl(), pages: ["coordination"] },
+];
+
+// A team's first page is its list of topics.
+const pageName = () => (isTeam() && state.route.page === "app" ? "topics" : state.route.page);
+const presentArea = () => areas.find(({ pages }) => pages.includes(pageName()));
 
 function navigation() {
-  const { page } = state.route;
-  const item = (href, name, current) => h("a", { href, "aria-current": current ? "page" : null }, name);
-  return h("nav", { "aria-label": "Pages" }, item(appUrl(), "App", page === "app" || state.route.kind), item(clusterUrl(), "Cluster", page === "cluster"), item(logsUrl(), "Logs", page === "logs"), item(coordinationUrl(), "Coordination", page === "coordination"));
+  const item = (area) => h("a", { href: area.href, "aria-current": area === presentArea() ? "page" : null }, area.name);
+  return h("nav", { "aria-label": "Pages" }, areas.filter((area) => area.isForTeams || !isTeam()).map(item));
 }
 
 function forgetToken() {
@@ -38,7 +56,7 @@ function header() {
     "header",
     {},
     h("span", { class: "brand" }, h("img", { src: "console/icon.svg", alt: "", width: 22, height: 22 }), "rivven"),
-    status && navigation(),
+    isReady() && navigation(),
     h(
       "div",
       { class: "session", "data-key": "session" },
@@ -69,7 +87,7 @@ function tokenForm() {
     "section",
     { class: "gate" },
     h("h1", {}, "This node asks for a token"),
-    h("p", {}, "A read-only token is enough to look around. An administrator makes one with ", command("rivven-node access create NAME --read-only --read-states"), ". The page keeps it until you close this tab."),
+    h("p", {}, "A team's token for Kafka's clients shows its own topics and groups, and a read-only token all of them. An administrator makes the latter with ", command("rivven-node access create NAME --read-only --read-states"), ". The page keeps it until you close this tab."),
     h(
       "form",
       { onsubmit: useToken },
@@ -92,25 +110,39 @@ function failure() {
   );
 }
 
-const pages = { app: overviewPage, cluster: clusterPage, logs: logsPage, coordination: coordinationPage, kind: kindPage, key: keyPage, run: runPage };
-const missing = (why) => h("div", {}, title({ name: "Not found" }), empty(why));
+const pages = {
+  app: overviewPage,
+  kind: kindPage,
+  key: keyPage,
+  run: runPage,
+  cluster: clusterPage,
+  topics: topicsPage,
+  topic: topicPage,
+  groups: groupsPage,
+  group: groupPage,
+  consumer: consumerPage,
+  transactions: transactionsPage,
+  coordination: coordinationPage,
+};
+const missing = (why) => h("div", {}, title({ root: null, name: "Not found" }), empty(why));
 
 function page() {
   if (state.needsToken) return tokenForm();
-  if (!state.status) return state.error ? failure() : h("p", { class: "gate quiet" }, "Asking the node.");
-  const { page: name, kind, key } = state.route;
+  if (!isReady()) return state.error ? failure() : h("p", { class: "gate quiet" }, "Asking the node.");
+  const { kind, key, name } = state.route;
+  if (isTeam() && !presentArea()?.isForTeams) return missing("Your token has only the pages of its topics, groups and transactions.");
   if (kind && !kindNamed(kind)) return missing(`The cluster has no kind ${JSON.stringify(kind)}.`);
-  return pages[name]?.(kind, key) ?? missing("The console has no page with this address.");
+  return pages[pageName()]?.(kind ?? name, key) ?? missing("The console has no page with this address.");
 }
 
 export function frame() {
-  const main = h("main", { "data-key": state.status ? state.route.path : "gate" }, page());
-  return h("div", { id: "app", class: state.error ? "outdated" : "" }, header(), state.error && state.status && banner(), main, notice(), dialog());
+  const main = h("main", { "data-key": isReady() ? state.route.path : "gate" }, page());
+  return h("div", { id: "app", class: state.error ? "outdated" : "" }, header(), state.error && isReady() && banner(), main, notice(), dialog());
 }
 
 // titleOf returns the title of the browser's tab.
 export function titleOf() {
   const { status, error, route } = state;
-  const name = { cluster: "Cluster", logs: "Logs", coordination: "Coordination" }[route.page];
-  return [route.key, route.kind, name, status && !error && !route.kind && verdictOf(status).headline, "rivven"].filter(Boolean).join(" – ");
+  const area = presentArea() !== areas[0] && presentArea()?.name;
+  return [route.key, route.kind, route.name, area, status && !error && !route.kind && verdictOf(status).headline, "rivven"].filter(Boolean).join(" – ");
 }

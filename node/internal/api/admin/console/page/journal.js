@@ -108,7 +108,8 @@ export function entriesOf({ run, steps, arrivals }, work) {
         entries.push({ number, sort, name, error, from: arrivals[Number(key)]?.AtMs ?? at, to: at, outcome: error ? "failed" : "done" });
         continue;
       }
-      const step = { number, sort, name, key, since, reused, input, policy, isSignal, from: at, to: null, outcome: "open", earlier: [], work: workByName.get(`${run.Generation}/${number}`) ?? [] };
+      const shown = sort === "timer" ? { signal: input } : { input };
+      const step = { number, sort, name, key, since, reused, ...shown, policy, isSignal, from: at, to: null, outcome: "open", earlier: [], work: workByName.get(`${run.Generation}/${number}`) ?? [] };
       entries.push(sort === "patch" ? { ...step, to: at, outcome: "done" } : step);
       taken.set(number, step);
     }

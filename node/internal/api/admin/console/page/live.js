@@ -3,18 +3,33 @@
 import { attempt, follow, get, token } from "./api.js";
 import { addEvent, assignColors } from "./model.js";
 import { renew } from "./reads.js";
-import { render, state } from "./state.js";
+import { isTeam, render, state } from "./state.js";
 
 const refreshInterval = 5_000; // without events
 const minRefreshInterval = 500;
 const retryInterval = 2_000;
 const firstEvents = 200;
 
+const ask = (path) => attempt(() => get(`v1/${path}`));
+
+// askAll first finds out whose the token is, because the node would refuse and audit a team's requests for the rest.
+async function askAll() {
+  const sender = ask("whoami");
+  const { answer, error } = state.sender ? { answer: state.sender } : await sender;
+  if (error || answer.role.startsWith("kafka:")) return [{}, await sender, {}];
+  return Promise.all([ask("status?summary"), sender, ask("members")]);
+}
+
 function accept(status, sender, members) {
   Object.assign(state, { sender: sender.answer ?? state.sender, members: members.answer ?? state.members });
-  const error = status.error ?? sender.error;
+  const error = isTeam() ? sender.error : (status.error ?? sender.error);
   if (error?.status === 401) onUnauthorized();
   else if (error) Object.assign(state, { error, needsToken: false });
+  else if (isTeam()) {
+    if (state.error) renew();
+    stopFollowing(); // an operator may have changed the token's role
+    Object.assign(state, { status: null, at: new Date(), error: null, needsToken: false, refused: false, connected: true });
+  } else if (!status.answer) outdated = true; // the token was a team's until now
   else {
     assignColors(state.colors, status.answer.nodes);
     if (state.error || state.route.page === "cluster") renew(); // the ring shows an election as soon as the list of events does
@@ -37,7 +52,7 @@ export async function refresh() {
   reading = true;
   outdated = false;
   const usedToken = token.get();
-  const answers = await Promise.all(["status?summary", "whoami", "members"].map((name) => attempt(() => get(`v1/${name}`))));
+  const answers = await askAll();
   reading = false;
   if (token.get() !== usedToken) return refresh(); // the answers say nothing about the new one
   accept(...answers);
@@ -58,7 +73,7 @@ function refreshSoon() {
 export function onUnauthorized() {
   state.refused = token.get() !== "";
   token.clear();
-  Object.assign(state, { needsToken: true, error: null, status: null, sender: null, dialog: null, notice: null });
+  Object.assign(state, { needsToken: true, error: null, status: null, members: null, sender: null, dialog: null, notice: null });
   stopFollowing();
 }
 

@@ -45,11 +45,14 @@ export function tally({ healthy = 0, ...others } = {}) {
   return { healthy, total: states.reduce((sum, [, n]) => sum + n, healthy), others: states.map(([state, n]) => `${n} ${stateName(state)}`) };
 }
 
-// collectionsOf lists the kinds, and the topics with the given names.
+// isRuntime says whether a kind or a topic is the library's own.
+export const isRuntime = ({ name }) => name.startsWith("rivven-");
+
+// collectionsOf lists the topics with the given names, and the kinds. Those of the user come first.
 export const collectionsOf = (status, topics) => [
-  ...status.kinds.map(({ name }) => ({ id: `kind/${name}`, type: "kind", name })),
   ...[...new Set(topics)].sort().map((name) => ({ id: `topic/${name}`, type: "topic", name })),
-];
+  ...status.kinds.map(({ name }) => ({ id: `kind/${name}`, type: "kind", name })),
+].sort((a, b) => isRuntime(a) - isRuntime(b));
 
 // partitionsOf returns the partitions of a kind or a topic in the same form. answer is the kind, or a status that describes the topic; without
 // one there is no result. stored lists the nodes that have a replica, the leader first; missing lists those that should have one, or whose

@@ -1,21 +1,20 @@
-// The first page: the verdict, and the app's logs, kinds and workflows with their figures.
+// The first page: the verdict, and the app's topics, kinds and workflows with their figures.
 
 import { h } from "./dom.js";
 import { measured, measures, readFigures } from "./figures.js";
 import { backupFact, nodesFact, verdictSection } from "./findings.js";
 import { count, plural, size } from "./format.js";
-import { logsSummary } from "./logs.js";
+import { isRuntime } from "./model.js";
 import { command, dotted, empty, fact, field, finder, link, pager, pageSize } from "./parts.js";
-import { appUrl, clusterUrl, go, kindUrl, parameter } from "./routes.js";
+import { appUrl, clusterUrl, go, kindUrl, parameter, topicsUrl } from "./routes.js";
 import { readRunCount } from "./runs.js";
 import { isWorkflow, readShape } from "./shapes.js";
 import { mayReadStates, state } from "./state.js";
+import { topicsSummary } from "./topics.js";
 
 const types = { durable: "Durable actors", machine: "State machine", actors: "Ordinary actors", singleton: "Singleton", per_partition: "One actor for each partition" };
 
 export const typeOf = (kind) => (isWorkflow(kind.name) ? "Workflow" : (types[kind.type] ?? kind.type));
-
-const isRuntime = ({ name }) => name.startsWith("rivven-");
 
 // remarks returns links to what an author may want to look at.
 function remarks(name, figures) {
@@ -65,20 +64,18 @@ function kindList(all) {
   ];
 }
 
-function noKinds(topics) {
-  if (topics > 0) return empty("The cluster has ", link(clusterUrl(), plural(topics, "topic")), ", and no durable actors or workflows.");
+function noKinds() {
   return empty("There are no kinds yet. A program that runs on the nodes brings its own. To try one, run ", command("go run ./node/examples/events dev --demo --ephemeral"));
 }
 
 export function overviewPage() {
-  const { topics, listed } = state.status.topic_summary;
+  const { topics } = state.status.topic_summary;
   const kinds = state.status.kinds.filter((kind) => !isRuntime(kind)).sort((a, b) => (a.name < b.name ? -1 : 1));
-  const logs = topics > 0 && logsSummary();
   return h(
     "div",
     {},
-    verdictSection([nodesFact(), topics > 0 && fact("Topics", link(clusterUrl({ topic: listed[0].name }), count(topics))), backupFact()]),
-    logs,
-    (kinds.length > 0 || !logs) && h("section", { class: "kinds", "data-key": "kinds", tabindex: -1, "aria-labelledby": "kinds" }, h("h2", { id: "kinds" }, "Kinds and workflows"), kinds.length ? kindList(kinds) : noKinds(topics)),
+    verdictSection([nodesFact(), topics > 0 && fact("Topics", link(topicsUrl(), count(topics))), backupFact()]),
+    topics > 0 && topicsSummary(),
+    (kinds.length > 0 || topics === 0) && h("section", { class: "kinds", "data-key": "kinds", tabindex: -1, "aria-labelledby": "kinds" }, h("h2", { id: "kinds" }, "Kinds and workflows"), kinds.length ? kindList(kinds) : noKinds()),
   );
 }

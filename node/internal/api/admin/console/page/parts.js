@@ -42,12 +42,13 @@ export const callout = (level, ...content) => h("div", { class: `callout ${level
 // section is a part of a page. It takes the focus when one of its elements disappears with it.
 export const section = (name, ...content) => h("section", { class: name.toLowerCase(), "data-key": name, tabindex: -1, "aria-label": name }, h("h2", {}, name), content);
 
-// title begins a page. Its trail has the links to the pages between the first one and this one.
-export function title({ trail = [], name, about, actions }) {
+// title begins a page. Its trail has the links to the pages between the root, which may be null, and this one.
+export function title({ root = link(appUrl(), "App"), trail = [], name, about, actions }) {
+  const steps = [root, ...trail].filter(Boolean);
   return h(
     "div",
     { class: "title" },
-    h("nav", { class: "trail", "aria-label": "Breadcrumb" }, [link(appUrl(), "App"), ...trail].map((step) => [step, h("span", { "aria-hidden": "true" }, "/")])),
+    steps.length > 0 && h("nav", { class: "trail", "aria-label": "Breadcrumb" }, steps.map((step) => [step, h("span", { "aria-hidden": "true" }, "/")])),
     h("h1", { tabindex: -1 }, name),
     h("div", { class: "actions" }, actions),
     h("p", { class: "about" }, about),
@@ -58,16 +59,19 @@ export function title({ trail = [], name, about, actions }) {
 export const tabs = (label, all, style = "tabs") => h("nav", { class: style, "aria-label": label }, all.map(([href, content, current]) => h("a", { href, "aria-current": current ? "true" : null }, content)));
 
 // table takes columns that are a name, or a name and a class. A row is its key and its cells, of which the first one names it.
-export function table(columns, rows) {
+export function table(columns, rows, style = "") {
   const all = columns.map((column) => [column].flat());
-  const cell = (content, i) => (i ? h("td", { class: all[i][1] }, content) : h("th", { scope: "row" }, content));
+  const cell = (content, i) => h(i ? "td" : "th", { ...(i ? { class: all[i][1] } : { scope: "row" }), "data-label": all[i][0] }, content);
   return h(
     "table",
-    { class: "rows" },
+    { class: `rows ${style}` },
     h("thead", {}, h("tr", {}, all.map(([name, style]) => h("th", { scope: "col", class: style }, name)))),
     h("tbody", {}, rows.map(([key, cells]) => h("tr", { "data-key": key }, cells.map(cell)))),
   );
 }
+
+// cards is a table whose rows become cards in a narrow window. With the style "numbered", their titles name the first column.
+export const cards = (columns, rows, style = "") => table(columns, rows, `cards ${style}`);
 
 // pager links to the first page and the next one, whose position is a parameter of the address.
 export function pager(next, name = "after", [first, further] = ["First page", "Next page"]) {

@@ -33,7 +33,7 @@ function about(kind, id, run) {
   return dotted([
     phaseBadge(run.Phase),
     ...remarksOf(run),
-    run.Status,
+    !end && run.Status, // what the app has last said would contradict the end
     ["started ", time(run.Started)],
     end && `took ${duration(end - Date.parse(run.Started))}`,
     `version ${run.Version}`,

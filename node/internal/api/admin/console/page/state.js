@@ -24,6 +24,15 @@ export const state = {
 export const isAdmin = () => state.sender.role === "admin";
 export const mayReadStates = () => isAdmin() || state.sender.role.includes("+states");
 
+// isTeam says whether the token is one for Kafka's clients. The node shows it only its own topics, groups and
+// transactions, and neither the status nor the events.
+export const isTeam = () => Boolean(state.sender?.role.startsWith("kafka:"));
+
+// isReady says whether the page has what it needs to show more than a gate.
+export const isReady = () => Boolean(state.status) || isTeam();
+
+export const nodeName = (id) => state.status?.nodes.find((node) => node.id === id)?.name || `node ${id}`;
+
 // kindNamed returns the status of a kind, if the cluster has it.
 export const kindNamed = (name) => state.status.kinds.find((kind) => kind.name === name);
 

@@ -18,7 +18,7 @@ const markers = new Map([["$retry", "Retry of the compensations"], ["$continue",
 export const errorText = ({ Reason: reason, Text: text }) => [reason, text].filter(Boolean).join(": ");
 
 // nameOf returns what the app calls a step. That of a transaction has the names of all its messages.
-export const nameOf = ({ sort, name = "" }) => labels[sort] ?? markers.get(name) ?? (sort === "activity" || sort === "call" ? name.split("+").map(shortType).join(" + ") : name);
+export const nameOf = ({ sort, name = "", signal }) => (signal ? `Wait for the signal ${signal}` : labels[sort]) ?? markers.get(name) ?? (sort === "activity" || sort === "call" ? name.split("+").map(shortType).join(" + ") : name);
 
 // receiverOf links to the key of a call or the run of a child. The name of a method has that of its kind, in the form of an identifier.
 function receiverOf({ sort, name, key }) {
@@ -72,7 +72,7 @@ function details(kind, id, entry) {
 function row(kind, id, entry, position, scale) {
   const { number, sort, outcome, from, to } = entry;
   const isStep = number !== undefined;
-  const about = dotted([isStep ? `step ${number}` : time(from), !labels[sort] && !markers.has(entry.name) && (entry.isSignal ? "signal" : sort), sort === "wait" && `until step ${entry.name} has stopped`, entry.key && receiverOf(entry), entry.cancelledBy && `cancelled by step ${entry.cancelledBy}`]);
+  const about = dotted([isStep ? `step ${number}` : time(from), !labels[sort] && !markers.has(entry.name) && (entry.isSignal ? "signal" : sort), entry.signal && "with a timeout", sort === "wait" && `until step ${entry.name} has stopped`, entry.key && receiverOf(entry), entry.cancelledBy && `cancelled by step ${entry.cancelledBy}`]);
   const label = `${isStep ? `Step ${number}, ` : ""}${nameOf(entry)}, ${outcome}`;
   return h(
     "li",

@@ -1,0 +1,111 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/access"
+)
+
+// team is the sender of a request if it has a role for Kafka's clients. Such a token sees what Kafka's protocol would
+// show it: its own topics, groups and transactional ids. The zero value stands for any other sender, and hides nothing.
+//
+// A name that isn't the team's is refused before it is looked up, so the answer doesn't tell whether it exists. Lists are
+// filtered before they are counted or cut into pages.
+type team struct{ access.Principal }
+
+type teamKey struct{}
+
+func withTeam(r *http.Request, p access.Principal) *http.Request {
+	return r.WithContext(context.WithValue(r.Context(), teamKey{}, team{p}))
+}
+
+func teamOf(r *http.Request) team {
+	t, _ := r.Context().Value(teamKey{}).(team)
+	return t
+}
+
+func (t team) isLimited() bool { return t.Role.IsTeam() }
+
+func (t team) seesTopic(name string) bool { return !t.isLimited() || t.Role.MayDescribeTopic(name) }
+
+func (t team) seesOffsetsIn(topic string) bool { return !t.isLimited() || t.Role.MayConsume(topic) }
+
+func (t team) seesGroup(name string) bool { return !t.isLimited() || t.Role.MayUseGroup(name) }
+
+func (t team) seesTransactionalID(id string) bool {
+	return !t.isLimited() || t.Role.MayUseTransactionalID(id)
+}
+
+func (t team) forbid(what, name string) error {
+	message := fmt.Sprintf("the role of %s doesn't cover the %s %.260q", t.Name, what, name)
+	return &client.Error{Code: client.CodeForbidden, Message: message}
+}
+
+// withheld replaces the texts of failures for a team, because they may name other topics, nodes or files.
+const withheld = "the cluster can't answer now: try again, or ask an operator"
+
+// censor keeps the errors that are about the request itself.
+func (t team) censor(e *client.Error) *client.Error {
+	isAboutRequest := slices.Contains([]client.Code{
+		client.CodeInvalid, client.CodeForbidden, client.CodeUnauthorized, client.CodeNotFound, client.CodeRefused,
+	}, e.Code)
+	if !t.isLimited() || isAboutRequest {
+		return e
+	}
+	message := withheld
+	if e.Code == client.CodeUnknownOutcome {
+		message = "the cluster hasn't answered, so it is unknown whether the request has taken effect"
+	}
+	return &client.Error{Code: e.Code, Message: message, Cause: e}
+}
+
+// censorTopic removes the reasons of moves, which describe nodes and their disks.
+func (t team) censorTopic(topic *client.Topic) {
+	for i := range topic.Partitions {
+		if p := &topic.Partitions[i]; t.isLimited() && p.Move != nil {
+			p.Move = &client.TopicMove{From: p.Move.From, To: p.Move.To, Started: p.Move.Started}
+		}
+	}
+}
+
+// censorLog removes the texts of errors, which name files.
+func (t team) censorLog(log *client.TopicLog) {
+	if !t.isLimited() {
+		return
+	}
+	for _, p := range log.Partitions {
+		for _, replica := range p.Replicas {
+			for i := range replica.Gaps {
+				replica.Gaps[i].Why = ""
+			}
+			if c := replica.Cleaning; c != nil && c.Stalled != "" {
+				c.Stalled = "ask an operator"
+			}
+		}
+	}
+}
+
+// censorGroup removes the name of another token, and the text of a failure.
+func (t team) censorGroup(g *client.KafkaGroup) {
+	if !t.isLimited() {
+		return
+	}
+	if g.Owner != t.Name {
+		g.Owner = ""
+	}
+	if g.Problem != "" {
+		g.Problem = withheld
+	}
+}
+
+// censorTransaction removes the topics and groups that another token has added under one of the team's ids.
+func (t team) censorTransaction(tx *client.LogTransaction) {
+	if tx != nil {
+		tx.Topics = slices.DeleteFunc(tx.Topics, func(name string) bool { return !t.seesTopic(name) })
+		tx.Groups = slices.DeleteFunc(tx.Groups, func(name string) bool { return !t.seesGroup(name) })
+	}
+}
