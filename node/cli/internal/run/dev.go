@@ -43,7 +43,7 @@ const (
 
 const devBreakHelp = `
 
-While it runs, "dev stop", "dev kill" and "dev restart" in another terminal take a node down and bring it back.`
+While it runs, "dev stop", "dev kill", "dev start" and "dev restart" in another terminal take a node down and bring it back.`
 
 type devOptions struct {
 	nodes      int

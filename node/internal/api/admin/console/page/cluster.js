@@ -177,7 +177,7 @@ function eventRow(entry) {
     "li",
     { "data-key": entry.id },
     h("time", { datetime: entry.time.toISOString(), title: entry.time.toLocaleString() }, clock(entry.time)),
-    h("span", { class: `mark ${type}`, "aria-hidden": "true" }),
+    h("span", { class: `sign ${type}`, "aria-hidden": "true" }),
     h("span", {}, messageOf(entry), entry.outage > 0 && h("span", { class: "quiet" }, ` (${entry.places.size > 1 ? "up to " : ""}${duration(entry.outage)} without a leader)`)),
   );
 }

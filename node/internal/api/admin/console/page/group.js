@@ -38,7 +38,7 @@ function remarks(group) {
 
 // lagChart ends with the present lag, unless a part of that is missing.
 function lagChart({ history = [], lag, unknown, uncommitted = 0 }, now) {
-  if (!history.length) return h("p", { class: "quiet" }, "The cluster measures it about every 20 seconds.");
+  if (!history.length) return h("p", { class: "quiet" }, "No samples. The cluster takes one about every 20 seconds.");
   const samples = history.map((sample) => ({ at: Date.parse(sample.time), lag: sample.lag }));
   if (unknown === uncommitted) samples.push({ at: Math.max(now, samples.at(-1).at), lag });
   const peak = count(Math.max(...samples.map((sample) => sample.lag)));
@@ -58,7 +58,7 @@ function facts(group, now) {
     { class: "facts" },
     fact("Lag", lagText(group)),
     fact("Last commit", committed ? time(committed) : hasOffsets ? "unknown" : "none yet"),
-    fact("The lag is", ...(history.length > 1 ? movement : ["being measured"])),
+    fact("Trend", ...(history.length > 1 ? movement : ["unknown"])),
     h("div", { class: "history" }, h("dt", {}, "Lag over time"), h("dd", {}, lagChart(group, now))),
   );
 }
@@ -88,13 +88,13 @@ function offsetList({ partitions = [], members = [] }) {
   ];
 }
 
-function memberList({ members = [], partitions = [] }) {
+function memberList({ members = [], partitions = [], unknown: unknownInGroup }) {
   if (!members.length) return empty("The group has no members now.");
   const owned = Map.groupBy(partitions, ({ member }) => member);
   const row = ({ id, instance, client, host }) => {
     const own = owned.get(id) ?? [];
     const lag = own.reduce((sum, partition) => sum + (partition.lag ?? 0), 0);
-    const unknown = own.some((partition) => partition.lag === undefined);
+    const unknown = unknownInGroup > 0 && own.some((partition) => partition.lag === undefined);
     return [id, [id, client || "–", instance ?? "–", host, count(own.length), lagText({ lag, unknown })]];
   };
   const columns = ["Member", "Client", "Instance", "Host", ["Partitions", "number"], ["Lag", "number"]];

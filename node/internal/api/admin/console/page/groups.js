@@ -100,7 +100,7 @@ export function groupList(read, topic) {
   const list = (all) => {
     const matching = all.filter(({ name }) => matchesSearch(name)).sort(compare);
     if (!matching.length) return noGroups(all.length, topic);
-    return [cards(["Group", "State", ["Topics", "wide"], ...figures], pageOf(matching).map(row)), skipPager(matching.length)];
+    return [cards(["Group", "State", ["Topics", "double"], ...figures], pageOf(matching).map(row)), skipPager(matching.length)];
   };
   return [listControls(orders), shown(read, list)];
 }
