@@ -23,8 +23,8 @@ type topicCommands struct{ *command.Program }
 
 func (a topicCommands) command() *cobra.Command {
 	var o command.Connection
-	return o.Group("topics", "Create, watch, change and delete topics",
-		a.create(&o), a.list(&o), a.describe(&o), a.watch(&o), a.update(&o), a.addPartitions(&o),
+	return o.Group("topics", "Create, change and delete topics, and read and write their records",
+		a.create(&o), a.list(&o), a.describe(&o), a.read(&o), a.write(&o), a.watch(&o), a.update(&o), a.addPartitions(&o),
 		a.reassign(&o), a.cancelMove(&o), a.unpin(&o), a.elect(&o), a.track(&o), a.trim(&o), a.acceptLoss(&o), a.resumeRetention(&o), a.delete(&o))
 }
 

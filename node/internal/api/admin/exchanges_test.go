@@ -393,6 +393,7 @@ func TestServerMatchesOpenAPI(t *testing.T) {
 	exchangeWithLedger(t, judge)
 	exchangeWithTopics(t, judge)
 	exchangeWithLogs(t, judge)
+	exchangeWithRecords(t, judge)
 	exchangeWithConsumers(t, judge)
 	exchangeWithKafkaGroups(t, judge)
 	exchangeUnderDev(t, judge)

@@ -24,6 +24,9 @@ type cursor struct {
 	partitions uint32
 	// total counts the offsets that the read covers, with those that it has passed.
 	total uint64
+	// span is the number of offsets in the next window of a backward read. The partitions of a topic are alike, so
+	// they share it.
+	span  uint64
 	parts []part
 }
 
@@ -80,6 +83,7 @@ func (c *cursor) encode() string {
 	b, _ = hex.AppendDecode(b, []byte(c.topicID)) // the id comes from the metadata
 	b = binary.AppendUvarint(b, uint64(c.partitions))
 	b = binary.AppendUvarint(b, c.total)
+	b = binary.AppendUvarint(b, c.span)
 	for _, p := range c.parts {
 		b = binary.AppendUvarint(b, uint64(p.partition))
 		b = binary.AppendUvarint(b, p.from)
@@ -118,6 +122,7 @@ func parseCursor(text string, t Topic) (*cursor, error) {
 	}
 	c.partitions = uint32(number(uint64(t.Partitions)))
 	c.total = number(math.MaxUint64)
+	c.span = number(maxSpan)
 	for isValid && len(b) > 0 {
 		p := part{partition: uint32(number(uint64(t.Partitions) - 1))}
 		p.from = number(math.MaxInt64)

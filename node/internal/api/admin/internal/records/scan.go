@@ -1,6 +1,7 @@
 package records
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -25,6 +26,8 @@ const (
 	eventBytes = 16
 	// maxGrowth is the factor by which a window or a fetch may be larger than the one before.
 	maxGrowth = 8
+	// maxSpan limits the offsets in a window, of which a compacted log may have no records at all.
+	maxSpan = 1 << 40
 	// minRest keeps a search from setting a timer for each small page.
 	minRest = 2 * time.Millisecond
 )
@@ -38,9 +41,7 @@ type scan struct {
 	isWhole bool
 	merge   *merge
 
-	// span is the number of offsets in the next window, and fetchBytes the size of the next fetch. The partitions of a
-	// topic are alike, so they share both.
-	span       uint64
+	// fetchBytes is the size of the next fetch.
 	fetchBytes int
 	// rested is when a search last ended a pause.
 	rested time.Time
@@ -53,7 +54,7 @@ type scan struct {
 func (s *scan) run(ctx context.Context, work time.Duration) error {
 	began := time.Now()
 	s.rested = began
-	s.span = uint64(s.merge.limit)
+	s.cursor.span = cmp.Or(s.cursor.span, uint64(s.merge.limit))
 	s.fetchBytes = firstFetchBytes
 	step := s.stepForward
 	if s.cursor.isBackward {
@@ -168,8 +169,9 @@ func (s *scan) stepForward(ctx context.Context, p *part) error {
 
 // window is what a backward read has found between an offset and the end of a part.
 type window struct {
-	// from moves up if older matches had to be dropped for lack of room.
 	from uint64
+	// isOverfull means that older matches were dropped for lack of room, and that from has moved past them.
+	isOverfull bool
 	// matches are in the order of their offsets.
 	matches []match
 	weight  int
@@ -184,10 +186,7 @@ func (s *scan) stepBackward(ctx context.Context, p *part) error {
 	if err != nil {
 		return err
 	}
-	if p.to-w.from == s.span && len(w.matches) < s.merge.limit {
-		growth := min(maxGrowth, windowBytes/float64(w.bytes+1))
-		s.span = max(1, uint64(float64(s.span)*growth))
-	}
+	s.resize(p, w)
 	for _, found := range slices.Backward(w.matches) {
 		p.to = found.record.Offset
 		s.pass(p, found.record.Time)
@@ -203,13 +202,24 @@ func (s *scan) stepBackward(ctx context.Context, p *part) error {
 	return nil
 }
 
+// resize aims at a window that has either a page of matches, or windowBytes.
+func (s *scan) resize(p *part, w *window) {
+	switch span := p.to - w.from; {
+	case w.isOverfull:
+		s.cursor.span = span
+	case span == s.cursor.span && len(w.matches) < s.merge.limit: // a shorter window has met the start of the log
+		growth := min(maxGrowth, windowBytes/float64(w.bytes+1))
+		s.cursor.span = min(max(1, uint64(float64(span)*growth)), maxSpan)
+	}
+}
+
 // readWindow begins again with a shorter window if its records turn out to be much larger than expected.
 func (s *scan) readWindow(ctx context.Context, p *part) (*window, error) {
-	w := &window{from: p.to - min(s.span, p.remaining())}
+	w := &window{from: p.to - min(s.cursor.span, p.remaining())}
 	for at := w.from; at < p.to; {
 		if w.bytes > 2*windowBytes {
-			s.span = max(1, (p.to-at)/maxGrowth)
-			w = &window{from: p.to - s.span}
+			s.cursor.span = max(1, (p.to-at)/maxGrowth)
+			w = &window{from: p.to - s.cursor.span}
 			at = w.from
 		}
 		in, next, err := s.fetch(ctx, p, at)
@@ -250,6 +260,7 @@ func (s *scan) addPage(w *window, p *part, in *page) {
 		w.weight -= last.weight
 		w.from = last.record.Offset + 1
 		w.oldest = last.record.Time
+		w.isOverfull = true
 		dropped++
 	}
 	w.matches = slices.Delete(w.matches, 0, dropped)

@@ -1,0 +1,88 @@
+package ask
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
+	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/plural"
+)
+
+// recordPrinter prints records as lines of text, as lines of JSON, or as bare values.
+type recordPrinter struct {
+	*command.Program
+	onlyValues bool
+	// leftOut counts the records that onlyValues has no way to mark.
+	leftOut int
+}
+
+func (p *recordPrinter) printAll(records []client.Record) error {
+	for i := range records {
+		if err := p.printOne(&records[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *recordPrinter) printOne(r *client.Record) error {
+	switch {
+	case p.Output == command.FormatJSON:
+		return p.PrintLine(r, "")
+	case !p.onlyValues:
+		return p.PrintLine(r, p.lineOf(r))
+	case r.Tombstone || !isCommitted(r.Transaction):
+		p.leftOut++
+		return nil
+	}
+	return p.PrintData(append(r.ValueBytes(), '\n'))
+}
+
+func isCommitted(fate client.RecordFate) bool { return fate == "" || fate == client.FateCommitted }
+
+// lineOf puts the marks before the key, so that a long value doesn't push them out of sight.
+func (p *recordPrinter) lineOf(r *client.Record) string {
+	var line strings.Builder
+	fmt.Fprintf(&line, "%s  %d/%d", r.Time.Format("2006-01-02T15:04:05.000Z07:00"), r.Partition, r.Offset)
+	mark := func(applies bool, text string) {
+		if applies {
+			line.WriteString(" " + command.Cell{Text: "[" + text + "]", Color: command.Yellow}.Paint(p.Color))
+		}
+	}
+	mark(r.Tombstone, "tombstone")
+	mark(!isCommitted(r.Transaction), string(r.Transaction)+" transaction")
+	mark(r.Cut, "cut, value of "+plural.Bytes(int64(r.ValueSize)))
+	fmt.Fprintf(&line, "  %s  %s", shownBytes(r.KeyBytes()), shownBytes(r.ValueBytes()))
+	for _, h := range r.Headers {
+		fmt.Fprintf(&line, "\n    %s: %s", shownBytes(h.KeyBytes()), shownBytes(h.ValueBytes()))
+	}
+	return line.String()
+}
+
+func shownBytes(b []byte) string {
+	switch {
+	case b == nil:
+		return "-"
+	case len(b) == 0:
+		return `""`
+	}
+	return command.Escape(string(b))
+}
+
+func (p *recordPrinter) reportLeftOut() {
+	if p.leftOut > 0 {
+		p.warn("--values has left out %s: tombstones, or not committed", plural.Of(p.leftOut, "record"))
+	}
+}
+
+func (p *recordPrinter) warn(format string, args ...any) {
+	_, _ = fmt.Fprintln(p.Err, "warning:", command.Escape(fmt.Sprintf(format, args...))) // the read goes on without it
+}
+
+// note prints nothing with -o json, because programs read an error from the standard error.
+func (p *recordPrinter) note(format string, args ...any) {
+	if p.Output == command.FormatTable {
+		_, _ = fmt.Fprintf(p.Err, format+"\n", args...) // the result doesn't depend on it
+	}
+}

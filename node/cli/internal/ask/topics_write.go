@@ -1,0 +1,264 @@
+package ask
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
+	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/api/strictjson"
+	"github.com/hupe1980/rivven-cluster/node/internal/plural"
+)
+
+const (
+	// maxRecordBytes is the most that one append takes, and maxInputLine fits that as JSON.
+	maxRecordBytes, maxInputLine = 1 << 20, 7 << 20
+	// A request takes no further record beyond these limits, which leave room below those of the node.
+	batchBytes, batchHeaders = 512 << 10, 500
+)
+
+const writeHelp = `Append records to a log, and print where each is stored. With VALUE or
+--tombstone, that is one record. Otherwise each line of the standard input is
+one, or with --whole all of it. --json reads the lines that "topics read -o
+json" prints, which is also the way to write keys that aren't text.
+
+A key chooses the partition as it does for the topic's producers. All records
+without a key go to one partition, so they keep their order. A record may have
+1 MiB. The token needs the right to produce to the topic.`
+
+// writeOptions are the flags of "topics write".
+type writeOptions struct {
+	key, separator           string
+	headers                  []string
+	partition                uint32
+	tombstone, whole, isJSON bool
+	// template has what the flags say about each record.
+	template client.NewRecord
+}
+
+func (a topicCommands) write(o *command.Connection) *cobra.Command {
+	c := &cobra.Command{
+		Use: "write NAME [VALUE]", Short: "Append records to a log", Long: writeHelp,
+		Args: cobra.RangeArgs(1, 2), ValidArgsFunction: o.CompleteTopics, SuggestFor: []string{"produce", "append"},
+	}
+	var w writeOptions
+	flags := c.Flags()
+	flags.StringVar(&w.key, "key", "", "the key of all records")
+	flags.StringVar(&w.separator, "key-separator", "", "each line has its key before this `TEXT`")
+	flags.StringArrayVar(&w.headers, "header", nil, "add a header, as `NAME=VALUE`; may be repeated")
+	flags.Uint32Var(&w.partition, "partition", 0, "write to this partition, whatever the key")
+	flags.BoolVar(&w.tombstone, "tombstone", false, "write a record without a value, which deletes --key\nin a compacted topic")
+	flags.BoolVar(&w.whole, "whole", false, "all of the standard input is one value")
+	flags.BoolVar(&w.isJSON, "json", false, "each line is a record in JSON")
+	c.RunE = o.Asking(func(ctx context.Context, api *client.Client, args []string) error {
+		if flags.Changed("partition") {
+			w.template.Partition = &w.partition
+		}
+		if err := w.check(len(args) == 2); err != nil {
+			return err
+		}
+		writer := &recordWriter{Program: a.Program, client: api, topic: args[0]}
+		switch {
+		case len(args) == 2:
+			return writer.send(ctx, []client.NewRecord{w.record(nil, append([]byte{}, args[1]...))})
+		case w.tombstone:
+			return writer.send(ctx, []client.NewRecord{w.record(nil, nil)})
+		}
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		inputs := make(chan recordInput, inputQueue)
+		go w.readInput(ctx, c.InOrStdin(), inputs)
+		return writer.sendAll(ctx, inputs)
+	})
+	return c
+}
+
+// check also fills in the template.
+func (w *writeOptions) check(hasValue bool) error {
+	sources := []bool{hasValue, w.tombstone, w.whole, w.isJSON, w.separator != ""}
+	switch {
+	case len(slices.DeleteFunc(sources, func(isSet bool) bool { return !isSet })) > 1:
+		return command.Usage("give at most one of VALUE, --tombstone, --whole, --json and --key-separator")
+	case w.key != "" && (w.isJSON || w.separator != ""):
+		return command.Usage("--key can't be combined with --json or --key-separator, whose lines have their own keys")
+	case w.tombstone && w.key == "":
+		return command.Usage("--tombstone needs --key")
+	}
+	for _, header := range w.headers {
+		name, value, ok := bytes.Cut([]byte(header), []byte("="))
+		if !ok {
+			return command.Usage("--header is %.50q, want NAME=VALUE", header)
+		}
+		w.template.Headers = append(w.template.Headers, client.NewKeyValue(name, value))
+	}
+	return nil
+}
+
+func (w *writeOptions) record(key, value []byte) client.NewRecord {
+	if w.key != "" {
+		key = []byte(w.key)
+	}
+	r := w.template
+	r.KeyValue = client.NewKeyValue(key, value)
+	r.Tombstone = value == nil
+	return r
+}
+
+// recordInput is a record from the standard input, or the reason why there are no further ones.
+type recordInput struct {
+	record client.NewRecord
+	err    error
+}
+
+// inputQueue lets lines pile up during a request, and is short because each may have a megabyte.
+const inputQueue = 256
+
+// readInput runs in a goroutine of its own, so that a line is sent without waiting for the next, and Ctrl-C is heard.
+func (w *writeOptions) readInput(ctx context.Context, in io.Reader, out chan<- recordInput) {
+	defer close(out)
+	pass := func(r client.NewRecord, err error) bool {
+		select {
+		case out <- recordInput{r, err}:
+			return err == nil
+		case <-ctx.Done():
+			return false
+		}
+	}
+	if w.whole {
+		value, err := io.ReadAll(io.LimitReader(in, maxRecordBytes+1)) // the node refuses a value that this has cut
+		pass(w.record(nil, value), err)
+		return
+	}
+	lines := bufio.NewScanner(in)
+	lines.Buffer(nil, maxInputLine)
+	number := 1
+	for ; lines.Scan(); number++ {
+		if !pass(w.parse(fmt.Sprintf("line %d", number), lines.Bytes())) {
+			return
+		}
+	}
+	if err := lines.Err(); errors.Is(err, bufio.ErrTooLong) {
+		pass(client.NewRecord{}, command.Usage("line %d is too long: a record may have 1 MiB", number))
+	} else if err != nil {
+		pass(client.NewRecord{}, fmt.Errorf("read line %d: %w", number, err))
+	}
+}
+
+func (w *writeOptions) parse(where string, line []byte) (r client.NewRecord, _ error) {
+	if w.separator != "" {
+		key, value, ok := bytes.Cut(line, []byte(w.separator))
+		if !ok {
+			return r, command.Usage("%s has no %q after its key", where, w.separator)
+		}
+		return w.record(key, value), nil
+	}
+	if !w.isJSON {
+		return w.record(nil, line), nil
+	}
+	var read client.Record // its place and its times don't apply to the new record
+	switch err := strictjson.Decode(where, line, &read); {
+	case err != nil:
+		return r, command.Usage("%w", err)
+	case read.Cut:
+		return r, command.Usage("%s is only the beginning of a record", where)
+	case !isCommitted(read.Transaction):
+		return r, command.Usage("%s is a record whose transaction is %.20s, and consumers would get its copy", where, read.Transaction)
+	}
+	r = w.template
+	r.KeyValue = read.KeyValue
+	r.Headers = slices.Concat(read.Headers, r.Headers)
+	r.Tombstone = read.Tombstone
+	return r, nil
+}
+
+// recordWriter sends one request at a time, so records keep their order.
+type recordWriter struct {
+	*command.Program
+	client *client.Client
+	topic  string
+	// keyless is the partition that the node has picked for the first record without a key.
+	keyless *uint32
+	written int
+
+	// batch waits to be sent. It has so many bytes and headers.
+	batch          []client.NewRecord
+	bytes, headers int
+}
+
+// sendAll sends a batch when it is full, or when no further record is waiting.
+func (w *recordWriter) sendAll(ctx context.Context, inputs <-chan recordInput) (err error) {
+	for isOpen := true; isOpen && err == nil; {
+		var in recordInput
+		select {
+		case in, isOpen = <-inputs:
+		case <-ctx.Done():
+			in.err = ctx.Err()
+		}
+		if isOpen && in.err == nil {
+			err = w.add(ctx, in.record)
+		}
+		if err == nil && (len(inputs) == 0 || in.err != nil) {
+			err = cmp.Or(w.flush(ctx), in.err)
+		}
+	}
+	if err != nil && w.written > 0 {
+		return fmt.Errorf("%w\n%s had been stored before", err, plural.Of(w.written, "record"))
+	}
+	return err
+}
+
+func (w *recordWriter) add(ctx context.Context, r client.NewRecord) (err error) {
+	size := len(r.KeyBytes()) + len(r.ValueBytes())
+	for _, h := range r.Headers {
+		size += len(h.KeyBytes()) + len(h.ValueBytes())
+	}
+	if len(w.batch) == client.MaxRecords || w.bytes+size > batchBytes || w.headers+len(r.Headers) > batchHeaders {
+		err = w.flush(ctx)
+	}
+	w.batch = append(w.batch, r)
+	w.bytes += size
+	w.headers += len(r.Headers)
+	return err
+}
+
+func (w *recordWriter) flush(ctx context.Context) error {
+	batch := w.batch
+	w.batch = nil
+	w.bytes = 0
+	w.headers = 0
+	if len(batch) == 0 {
+		return nil
+	}
+	return w.send(ctx, batch)
+}
+
+func (w *recordWriter) send(ctx context.Context, records []client.NewRecord) error {
+	isKeyless := func(r client.NewRecord) bool { return r.Partition == nil && r.Key == nil && r.KeyBase64 == nil }
+	for i := range records {
+		if isKeyless(records[i]) {
+			records[i].Partition = w.keyless
+		}
+	}
+	stored, err := w.client.WriteRecords(ctx, w.topic, client.RecordWrite{Records: records})
+	if err != nil {
+		return err
+	}
+	w.written += len(records)
+	if i := slices.IndexFunc(records, isKeyless); i >= 0 && i < len(stored.Records) {
+		w.keyless = &stored.Records[i].Partition
+	}
+	for _, at := range stored.Records {
+		if err := w.PrintLine(at, fmt.Sprintf("stored in partition %d at offset %d", at.Partition, at.Offset)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
