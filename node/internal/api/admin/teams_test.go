@@ -46,7 +46,7 @@ func TestTeamLearnsNothingOfOthers(t *testing.T) {
 		}
 		for _, own := range []string{"eu.orders", shoptest.OddGroup} {
 			status, body := ask(operation, own)
-			if strings.Contains(body, shoptest.Secret) || strings.Contains(body, "7000") {
+			if strings.Contains(body, shoptest.Secret) || strings.Contains(body, `:7000`) {
 				t.Errorf("%s tells of others: %s", operation, body)
 			}
 			if status < http.StatusMultipleChoices {
@@ -62,8 +62,9 @@ func TestTeamLearnsNothingOfOthers(t *testing.T) {
 		}
 	}
 	want := []string{
-		"GET /v1/consumers", "GET /v1/kafka-groups", "GET /v1/kafka-groups/{group}", "GET /v1/ledger/ids", "GET /v1/topic-summaries",
-		"GET /v1/topics/{name}", "GET /v1/topics/{name}/log", "GET /v1/whoami",
+		"GET /v1/consumers", "GET /v1/kafka-groups", "GET /v1/kafka-groups/{group}",
+		"GET /v1/kinds/openapi.json", // it describes the token's kinds, of which a team has none
+		"GET /v1/ledger/ids", "GET /v1/topic-summaries", "GET /v1/topics/{name}", "GET /v1/topics/{name}/log", "GET /v1/whoami",
 	}
 	if got := slices.Compact(slices.Sorted(slices.Values(answered))); !slices.Equal(got, want) {
 		t.Errorf("a team may use\n%q, want\n%q", got, want)

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
@@ -99,6 +100,10 @@ func contentOf(t *testing.T, s durable.State) string {
 	text := fmt.Sprintln(g.Format, g.Phase, g.Generation, g.ProtocolType, g.Protocol, g.Leader, m.Id, m.Instance, m.Client, m.SessionMs, m.RebalanceMs, m.Protocols)
 	for _, collection := range []string{"metadata", "assignments", "offsets"} {
 		for name, value := range s.Items("billing", collection) {
+			if stored := new(groupspb.StoredOffset); collection == "offsets" && proto.Unmarshal(value, stored) == nil {
+				timeField := protowire.AppendVarint([]byte{6 << 3}, uint64(stored.CommittedMs))
+				value = bytes.Replace(value, timeField, []byte("TIME"), 1)
+			}
 			text += fmt.Sprintf("%s %q %q\n", collection, name, value)
 		}
 	}
@@ -118,7 +123,7 @@ offsets "orders 0000000003" "\n\x021d\x10*"
 		err := via(w, 1).Commit(context.Background(), "billing", settleAlone(w, "billing", j), offsetsAt(3, 42))
 		w.Require("the commit succeeds", err == nil, "%v", err)
 		written, _ := save(w)
-		if got := contentOf(t, written); got != "2"+want {
+		if got := contentOf(t, written); got != "2"+strings.Replace(want, `*"`, `*TIME"`, 1) {
 			t.Errorf("this version writes:\n%s", got)
 		}
 	})

@@ -20,6 +20,13 @@ func offsetsAt(partition int32, offset int64) *groupspb.TopicOffsets {
 	return &groupspb.TopicOffsets{Topic: "orders", TopicId: "1d", Offsets: []*groupspb.Offset{{Partition: partition, Offset: offset}}}
 }
 
+// isOffset reports whether an answer has only this offset in partition 0, with the time of its commit.
+func isOffset(got *groupspb.TopicOffsets, offset int64) bool {
+	want := offsetsAt(0, offset)
+	want.Offsets[0].CommittedMs = got.Offsets[0].CommittedMs
+	return want.Offsets[0].CommittedMs > 0 && proto.Equal(got, want)
+}
+
 // alone sends messages to one group, without a cluster and without a keeper.
 type alone struct {
 	*ringactor.Harness
@@ -88,7 +95,7 @@ func TestGroupIsIdleSevenDaysAfterTheLastMemberOrCommit(t *testing.T) {
 	g.Advance(2 * kafkagroups.Retention)
 	g.expect(&groupspb.Leave{Members: []*groupspb.Caller{ann}}, 0)
 	g.Advance(kafkagroups.Retention - time.Second)
-	if a := g.expect(&groupspb.ReadOffsets{}, 0); len(a.Topics) != 1 || !proto.Equal(a.Topics[0], offsetsAt(0, 5)) {
+	if a := g.expect(&groupspb.ReadOffsets{}, 0); len(a.Topics) != 1 || !isOffset(a.Topics[0], 5) {
 		t.Fatalf("the offsets are %v", a.Topics)
 	}
 	g.dropIfIdle(kafkagroups.NotEmpty)
@@ -257,7 +264,7 @@ func TestIdleGroupKeepsItsOffsets(t *testing.T) {
 	g := newAlone(t)
 	g.commit(outsider, 0, offsetsAt(0, 5))
 	g.Advance(10 * kafkagroups.Retention)
-	if a := g.expect(&groupspb.ReadOffsets{}, 0); len(a.Topics) != 1 || !proto.Equal(a.Topics[0], offsetsAt(0, 5)) {
+	if a := g.expect(&groupspb.ReadOffsets{}, 0); len(a.Topics) != 1 || !isOffset(a.Topics[0], 5) {
 		t.Fatalf("the offsets are %v", a.Topics)
 	}
 }

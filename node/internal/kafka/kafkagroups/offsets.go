@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"iter"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -39,7 +41,8 @@ func (g group) commit(c *groupspb.Commit) Code {
 	if !g.exists() && !c.MayCreate {
 		return NoSuchGroup
 	}
-	if !g.hasRoomFor(c.Topics) {
+	present := g.presentOffsets(c.Topics)
+	if !g.hasRoomFor(present) {
 		return TooManyOffsets
 	}
 	if g.isMarked() && !c.HasWaited {
@@ -48,22 +51,22 @@ func (g group) commit(c *groupspb.Commit) Code {
 	order := g.countPlainCommit()
 	for _, t := range c.Topics {
 		for _, o := range t.Offsets {
-			g.storeOffset(t, o, order)
+			g.storeOffset(t, o, order, present[offsetName(t.Topic, o.Partition)])
 		}
 	}
 	g.onOffsetsStored(c.Owner)
 	return 0
 }
 
-func (g group) storeOffset(t *groupspb.TopicOffsets, o *groupspb.Offset, order *groupspb.Order) {
-	name := offsetName(t.Topic, o.Partition)
+// storeOffset replaces old, which may be nil. The caller has read that anyway, and a second read would count against the turn.
+func (g group) storeOffset(t *groupspb.TopicOffsets, o *groupspb.Offset, order *groupspb.Order, old *groupspb.StoredOffset) {
 	stored := &groupspb.StoredOffset{TopicId: t.TopicId, Offset: o.Offset, Metadata: o.Metadata, Epoch: o.Epoch, Order: order}
 	stored.CommittedMs = g.now()
 	// An idle client repeats its commit every few seconds, and a new time would make each of them a write.
-	if old, ok := offsetItems.Get(g.turn, name); ok && old.TopicId == t.TopicId && old.Offset == o.Offset {
+	if old != nil && old.TopicId == t.TopicId && old.Offset == o.Offset {
 		stored.CommittedMs = old.CommittedMs
 	}
-	offsetItems.Put(g.turn, name, stored)
+	offsetItems.Put(g.turn, offsetName(t.Topic, o.Partition), stored)
 }
 
 // onOffsetsStored creates the group if necessary.
@@ -83,15 +86,28 @@ func (g group) checkCommitter(c *groupspb.Commit) Code {
 	return g.checkGeneration(c.Caller, groupspb.Phase_PHASE_SYNCING)
 }
 
-// hasRoomFor reports whether a commit would keep the group within MaxOffsets. Concurrent transactions can take it a little
-// beyond that, and it may then still replace the offsets that it has.
-func (g group) hasRoomFor(topics []*groupspb.TopicOffsets) bool {
-	added := 0
+// presentOffsets returns by their names the offsets that a commit would replace, and nil for those that it would add.
+func (g group) presentOffsets(topics []*groupspb.TopicOffsets) map[string]*groupspb.StoredOffset {
+	present := map[string]*groupspb.StoredOffset{}
 	for _, t := range topics {
 		for _, o := range t.Offsets {
-			if _, ok := offsetItems.Get(g.turn, offsetName(t.Topic, o.Partition)); !ok {
-				added++
+			name := offsetName(t.Topic, o.Partition)
+			present[name] = nil
+			if stored, ok := offsetItems.Get(g.turn, name); ok {
+				present[name] = stored
 			}
+		}
+	}
+	return present
+}
+
+// hasRoomFor reports whether a commit would keep the group within MaxOffsets. Concurrent transactions can take it a little
+// beyond that, and it may then still replace the offsets that it has.
+func (g group) hasRoomFor(present map[string]*groupspb.StoredOffset) bool {
+	added := 0
+	for _, name := range slices.Sorted(maps.Keys(present)) {
+		if present[name] == nil {
+			added++
 		}
 	}
 	return added == 0 || offsetItems.Len(g.turn)+added <= MaxOffsets

@@ -79,7 +79,7 @@ func (g group) checkTransaction(c *groupspb.CheckCommit) Code {
 	switch {
 	case !g.exists() && !c.MayCreate:
 		return NoSuchGroup
-	case !g.hasRoomFor(c.Topics):
+	case !g.hasRoomFor(g.presentOffsets(c.Topics)):
 		return TooManyOffsets
 	case g.exists() && g.isMarked() && g.markAge() < markRenewal && g.mark().PlainCommits >= plainCommits:
 		return 0
@@ -123,7 +123,7 @@ func (g group) deliver(d *ledger.Delivery) {
 		for _, t := range offsets.Topics {
 			for _, o := range t.Offsets {
 				if stored, _ := offsetItems.Get(g.turn, offsetName(t.Topic, o.Partition)); replaces(o.Order, stored.GetOrder()) {
-					g.storeOffset(t, o, o.Order)
+					g.storeOffset(t, o, o.Order, stored)
 				}
 			}
 		}
