@@ -66,9 +66,9 @@ func TestRecordsInBrowser(t *testing.T) {
 func lookAtRecords(u *user) {
 	u.records("1/8 1/7 1/6 1/5 1/4 1/3 1/2 1/1 1/0")
 	for place, mark := range map[string]string{"1/8": "lost transaction", "1/7": "open transaction", "1/6": "aborted", "1/4": "tombstone"} {
-		u.shows(fmt.Sprintf(`[data-key=%q] .mark`, place), mark)
+		u.shows(fmt.Sprintf(`[data-key=%q] .record-mark`, place), mark)
 	}
-	u.lacks(`[data-key="1/5"] .mark`, "")
+	u.lacks(`[data-key="1/5"] .record-mark`, "")
 	for _, place := range []string{"1/0", "1/1", "1/2", "1/3", "1/7"} {
 		u.openRecord(place)
 	}
@@ -121,7 +121,7 @@ func followRecords(u *user, shop *shoptest.Shop) {
 	appendRecords(u.t, shop, "orders", 0, make([]topiclog.Record, 300)...)
 	u.shows(`.record-view ol > li:first-child`, "0 / 301")
 	u.click(".record-view button", "Refresh")
-	u.shows(".record-view [role=status]", "50 of at most 302")
+	u.shows(".record-view [role=status]", "50 records of up to 302")
 	u.click(".record-view button", "Older records")
 	u.shows(`.record-view ol > li:last-child`, "0 / 202")
 }
@@ -129,12 +129,13 @@ func followRecords(u *user, shop *shoptest.Shop) {
 // searchLongLog needs a log that takes more than one round of a search.
 func searchLongLog(u *user, shop *shoptest.Shop) {
 	topic := client.CreateTopic{Name: "hay", Partitions: 1, ReplicationFactor: 1}
-	if _, err := shop.Admin.CreateTopic(u.t.Context(), topic); err != nil {
+	compressed := client.TopicOptions{Settings: &client.TopicSettings{"log.compression": "s2"}}
+	if _, err := shop.Admin.CreateTopicWith(u.t.Context(), topic, compressed); err != nil {
 		u.t.Fatal(err)
 	}
 	appendRecords(u.t, shop, "hay", 0, topiclog.Record{Key: []byte("needle"), Data: []byte("found")})
 	straw := topiclog.Record{Data: bytes.Repeat([]byte("straw "), 170_000)}
-	for range 1500 {
+	for range 1200 {
 		appendRecords(u.t, shop, "hay", 0, straw)
 	}
 	// The page notes each request for records, and whether it is over.

@@ -16,8 +16,8 @@ const fates = {
 };
 
 const marks = ({ tombstone, transaction }) => [
-  tombstone && h("span", { class: "mark" }, "tombstone"),
-  fates[transaction] && h("span", { class: `mark ${transaction}` }, fates[transaction][0]),
+  tombstone && h("span", { class: "record-mark" }, "tombstone"),
+  fates[transaction] && h("span", { class: `record-mark ${transaction}` }, fates[transaction][0]),
 ];
 
 const entry = (name, ...content) => h("div", {}, h("dt", {}, name), h("dd", {}, content));

@@ -16,7 +16,8 @@ function skippedNote({ partition, unavailable, from, to, why }) {
 function progress(reader) {
   const { total, remaining, scannedBytes, found, isBusy } = reader;
   if (reader.isFollowing) return remaining ? `Following, ${plural(remaining, "record")} behind` : "Following";
-  if (!reader.query.search) return isBusy ? "Reading…" : found > 0 && `${count(found)} of at most ${count(total)}`;
+  if (!reader.query.search && isBusy) return "Reading…";
+  if (!reader.query.search) return reader.hasAnswer && `${plural(found, "record")}${remaining ? ` of up to ${count(total)}` : ""}`;
   if (!reader.hasAnswer) return isBusy && "Searching…";
   const share = total ? Math.floor((100 * (total - remaining)) / total) : 100;
   const verb = isBusy ? "Searching" : remaining ? "Searched" : "Searched all";
