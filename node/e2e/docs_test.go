@@ -37,7 +37,7 @@ func TestDocs(t *testing.T) {
 }
 
 // standalonePages start their own clusters.
-var standalonePages = []string{"examples.md", "cluster/README.md", "cluster/locks.md", "cluster/logs.md", "cluster/consumers.md", "cluster/transactions.md", "operate/logs.md", "operate/kafka.md"}
+var standalonePages = []string{"examples.md", "cluster/README.md", "cluster/locks.md", "cluster/logs.md", "cluster/consumers.md", "cluster/transactions.md", "operate/logs.md", "operate/records.md", "operate/kafka.md"}
 
 // blockHeader returns the command that precedes a block in a script, and prints where it is from.
 func blockHeader(page string, b readmeBlock) string {

@@ -127,7 +127,7 @@ func blocksOf(t *testing.T, file string) []readmeBlock {
 // TestReadme runs the README's shell blocks in order.
 func TestReadme(t *testing.T) {
 	t.Parallel()
-	needPrograms(t, "curl", "kcat")
+	needPrograms(t, "curl")
 	var script strings.Builder
 	for _, b := range shellBlocks(t, filepath.Join(repositoryRoot(t), "README.md")) {
 		script.WriteString(b.text)
@@ -145,8 +145,8 @@ func TestReadme(t *testing.T) {
 	if !strings.Contains(out, "stored\ngreen\n") {
 		t.Error("the key-value store didn't return its value")
 	}
-	if !strings.Contains(out, "\nmilk\n") {
-		t.Error("kcat didn't read its record")
+	if !strings.Contains(out, "  0/0  alice  milk\n") {
+		t.Error("topics read didn't print the record")
 	}
 	if hashes := regexp.MustCompile(`hash=\w+`).FindAllString(out, -1); len(hashes) != 2 || hashes[0] != hashes[1] {
 		t.Errorf("two runs of the seed printed %q, want the same hash twice", hashes)
