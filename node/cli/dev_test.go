@@ -195,9 +195,12 @@ func TestDevLetsUsersBreakNodes(t *testing.T) {
 		t.Errorf("the console is gone: %s", page)
 	}
 	c.dev("restart 2", "2")
-	c.dev("start 2", "2") // as the finding about a node that is down advises
-	c.dev("start 3", "23")
+	c.must("dev", "start", "2")
+	c.dev("start 3", "23") // as the finding about a node that is down advises
 	c.add(2)
+	if strings.Count(c.out.String(), "node 2 was stopped") != 1 {
+		t.Errorf("start has restarted a running node:\n%s", c.out)
+	}
 
 	if exit := c.interrupt(); exit != cli.ExitOK || !strings.Contains(c.out.String(), "node 1 was killed\n") {
 		t.Errorf("exit %d\n%s", exit, c.out)
