@@ -99,7 +99,7 @@ func routesToRead(t *testing.T, kinds, groups []string) (paths []string) {
 	var api struct {
 		Paths map[string]struct{ Get *struct{} }
 	}
-	text, err := os.ReadFile("admin/openapi.yaml")
+	text, err := os.ReadFile("internal/api/admin/openapi.yaml")
 	if err = errors.Join(err, yaml.Unmarshal(text, &api)); err != nil {
 		t.Fatal(err)
 	}

@@ -2,6 +2,7 @@ package records
 
 import (
 	"bytes"
+	"encoding/binary"
 	"slices"
 	"unicode"
 	"unicode/utf8"
@@ -74,18 +75,32 @@ func (f *filter) matches(b []byte) bool {
 // appendLower differs from bytes.ToLower in that it reuses memory, and leaves bytes that aren't UTF-8 as they are.
 func appendLower(to, b []byte) []byte {
 	to = slices.Grow(to, len(b))
-	for i := 0; i < len(b); i++ {
-		c := b[i]
-		if 'A' <= c && c <= 'Z' {
-			c += 'a' - 'A'
-		} else if c >= utf8.RuneSelf {
-			if r, size := utf8.DecodeRune(b[i:]); size > 1 {
-				to = utf8.AppendRune(to, unicode.ToLower(r))
-				i += size - 1
+	for len(b) > 0 {
+		if len(b) >= 8 {
+			if word := binary.LittleEndian.Uint64(b); word&highBits == 0 {
+				to = binary.LittleEndian.AppendUint64(to, lowerASCII(word))
+				b = b[8:]
 				continue
 			}
 		}
-		to = append(to, c)
+		r, size := utf8.DecodeRune(b)
+		if r == utf8.RuneError {
+			to = append(to, b[:size]...)
+		} else {
+			to = utf8.AppendRune(to, unicode.ToLower(r))
+		}
+		b = b[size:]
 	}
 	return to
+}
+
+const eachByte, highBits = 0x0101010101010101, 0x8080808080808080
+
+// lowerASCII lowers eight ASCII characters at once, because a search would spend most of its time on single ones. The
+// first sum sets the high bit of each byte from "A" on, and the second of each after "Z". Two places further right,
+// that bit makes a letter lower case.
+func lowerASCII(word uint64) uint64 {
+	fromA := word + (0x80-'A')*eachByte
+	afterZ := word + (0x80-'Z'-1)*eachByte
+	return word | (fromA&^afterZ&highBits)>>2
 }

@@ -232,6 +232,19 @@ func TestFilter(t *testing.T) {
 	}
 }
 
+func TestLowerAgreesWithTheLibrary(t *testing.T) {
+	var all strings.Builder
+	for r := range rune(0x500) {
+		all.WriteRune(r)
+	}
+	for shift := range 8 {
+		text := all.String()[shift:]
+		if got := string(appendLower(nil, []byte(text))); got != strings.ToLower(text) {
+			t.Errorf("from byte %d: %q", shift, got)
+		}
+	}
+}
+
 func TestPreviewEndsBetweenCharacters(t *testing.T) {
 	e := &topiclog.Event{Data: []byte("x" + strings.Repeat("€", 2000)), Headers: make([]topiclog.Header, 1000)}
 	e.Key = []byte("x" + strings.Repeat("ü", 3000))
