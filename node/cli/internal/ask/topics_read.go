@@ -218,6 +218,9 @@ func (r *recordReader) readOnce(ctx context.Context) error {
 		if err == nil {
 			err = r.print(page.Records)
 		}
+		if err != nil && ctx.Err() != nil && r.hasAnswer {
+			return fmt.Errorf("%w: go on with --cursor %s", context.Cause(ctx), r.query.Cursor)
+		}
 		if err != nil {
 			return err
 		}
