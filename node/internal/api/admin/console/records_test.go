@@ -135,7 +135,7 @@ func searchLongLog(u *user, shop *shoptest.Shop) {
 	}
 	appendRecords(u.t, shop, "hay", 0, topiclog.Record{Key: []byte("needle"), Data: []byte("found")})
 	straw := topiclog.Record{Data: bytes.Repeat([]byte("straw "), 170_000)}
-	for range 1200 {
+	for range 1500 { // more than the 1 GiB of a round, and the 256 MiB by which its last request may exceed that
 		appendRecords(u.t, shop, "hay", 0, straw)
 	}
 	// The page notes each request for records, and whether it is over.
