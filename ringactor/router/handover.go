@@ -53,7 +53,7 @@ func (r *router) extend(ctx actor.Context, q *request, reply *protocol.Reply) {
 	}
 	r.deadlines.queue.remove(q)
 	q.defaultTimeout = false
-	q.deadline += time.Duration(min(reply.GetExtensionMs(), uint64(maxTimeout/time.Millisecond))) * time.Millisecond //nolint:gosec // it is bounded
+	q.deadline += min(time.Duration(reply.GetExtensionMs())*time.Millisecond, maxTimeout)
 	r.deadlines.add(ctx, q)
 }
 

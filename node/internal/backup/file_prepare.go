@@ -64,8 +64,8 @@ func (f *file) round(ctx context.Context) (sequel, error) {
 	switch failed, err := makeCut(ctx); {
 	case err != nil && f.isStalled():
 		return 0, fmt.Errorf("%w: take the backup again", err)
-	case err != nil: // the cut doesn't fit the metadata
-		return roundLater, nil
+	case err != nil:
+		return roundLater, nil //nolint:nilerr // the next round reads the metadata that the cut doesn't fit
 	case cutsCursors && len(failed) == 0:
 		return roundNow, nil
 	default:

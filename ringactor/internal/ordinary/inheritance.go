@@ -243,7 +243,7 @@ func (s *server) expireWaiting(ctx actor.Context, in *inheritance) {
 			if m.deadline != 0 && m.deadline < due && m.defaultTimeout && extension > 0 {
 				m.defaultTimeout = false
 				m.deadline += extension
-				s.queueReply(m.session, &protocol.Reply{Number: m.number, ExtensionMs: uint64(extension.Milliseconds())}) //nolint:gosec // it is positive
+				s.queueReply(m.session, &protocol.Reply{Number: m.number, ExtensionMs: uint32(extension.Milliseconds())}) //nolint:gosec // it is positive
 			}
 			// One with a very short timeout keeps half of it, because most moves take only milliseconds.
 			return m.deadline != 0 && m.deadline < due && s.env.Boot() > (m.arrived+m.deadline)/2

@@ -407,7 +407,8 @@ type Reply struct {
 	// either of them may answer.
 	HandsOver bool `protobuf:"varint,6,opt,name=hands_over,json=handsOver,proto3" json:"hands_over,omitempty"`
 	// Set beside the number only: the request waits for a move, and its default timeout is extended by so much.
-	ExtensionMs   uint64 `protobuf:"varint,7,opt,name=extension_ms,json=extensionMs,proto3" json:"extension_ms,omitempty"`
+	// With 64 bits, each stored answer would take 16 bytes more memory than the budget counts.
+	ExtensionMs   uint32 `protobuf:"varint,7,opt,name=extension_ms,json=extensionMs,proto3" json:"extension_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -484,7 +485,7 @@ func (x *Reply) GetHandsOver() bool {
 	return false
 }
 
-func (x *Reply) GetExtensionMs() uint64 {
+func (x *Reply) GetExtensionMs() uint32 {
 	if x != nil {
 		return x.ExtensionMs
 	}
@@ -619,7 +620,7 @@ const file_ringactor_internal_protocol_requests_proto_rawDesc = "" +
 	"\x0fnever_delivered\x18\x05 \x01(\bR\x0eneverDelivered\x12\x1d\n" +
 	"\n" +
 	"hands_over\x18\x06 \x01(\bR\thandsOver\x12!\n" +
-	"\fextension_ms\x18\a \x01(\x04R\vextensionMs\"\x98\x01\n" +
+	"\fextension_ms\x18\a \x01(\rR\vextensionMs\"\x98\x01\n" +
 	"\bRedirect\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x16\n" +
 	"\x06stream\x18\x02 \x01(\x04R\x06stream\x12\x12\n" +

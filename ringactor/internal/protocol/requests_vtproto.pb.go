@@ -1769,7 +1769,7 @@ func (m *Reply) UnmarshalVT(dAtA []byte) error {
 				}
 				b := dAtA[iNdEx]
 				iNdEx++
-				m.ExtensionMs |= uint64(b&0x7F) << shift
+				m.ExtensionMs |= uint32(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

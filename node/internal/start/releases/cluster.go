@@ -36,12 +36,12 @@ const answerTimeout = 3 * time.Second
 func CheckCluster(dataDir string, settings wiring.Settings, certificates certs.Source) error {
 	lock, err := logstore.LockDirectory(dataDir)
 	if err != nil {
-		return nil //nolint:nilerr // the start reports it
+		return nil // the start reports it
 	}
 	defer func() { _ = lock.Close() }()
 	id, level, err := logstore.Peek(dataDir)
 	if err != nil || level >= featurelevel.Floor || id.ClusterID == "" || id.NodeID != settings.ID {
-		return nil //nolint:nilerr // the start reports it
+		return nil // the start reports it
 	}
 	known := joining.KnownAddresses(datadir.KnownMembers(dataDir))
 	return judge(askPeers(id, settings, certificates, slices.Concat(settings.Peers, settings.KnownPeers, known)))
