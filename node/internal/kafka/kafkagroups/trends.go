@@ -53,11 +53,11 @@ func hashOfTopics(names []string) uint64 {
 }
 
 // after returns the trends after a review. A group begins anew if its topics have changed, because its lag then jumps.
-func (old trends) after(groups []client.KafkaGroup, standings map[string]standing, now time.Time) trends {
-	all := make(trends, len(groups))
+func (all trends) after(groups []client.KafkaGroup, standings map[string]standing, now time.Time) trends {
+	next := make(trends, len(groups))
 	for i := range groups {
 		g := &groups[i]
-		t := old[g.Name]
+		t := all[g.Name]
 		if isMeasured := g.Problem == "" && g.Unknown == g.Uncommitted; isMeasured { // a part of the lag would look like a drop
 			if topics := hashOfTopics(g.Topics); t == nil || t.topics != topics {
 				t = &trend{topics: topics, standing: standings[g.Name]}
@@ -65,10 +65,10 @@ func (old trends) after(groups []client.KafkaGroup, standings map[string]standin
 			t.add(g.Lag, standings[g.Name], now)
 		}
 		if t != nil {
-			all[g.Name] = t
+			next[g.Name] = t
 		}
 	}
-	return all
+	return next
 }
 
 func (t *trend) add(lag uint64, st standing, now time.Time) {
