@@ -11,7 +11,7 @@
 #
 # It runs as user 65532, and writes below /var/lib/rivven only, so its root file system can be read-only.
 
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 WORKDIR /src
 ARG PACKAGE=./node/rivven-node
 COPY . .

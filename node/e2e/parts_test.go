@@ -21,7 +21,7 @@ func buildOutside(t *testing.T, programs ...string) string {
 	for _, program := range programs {
 		writeFile(t, filepath.Join(dir, filepath.Base(program), "main.go"), []byte(textOf(t, filepath.Join(root, program, "main.go"))))
 	}
-	writeFile(t, filepath.Join(dir, "go.mod"), fmt.Appendf(nil, "module app\ngo 1.26.0\nrequire %s v0.0.0\nreplace %[1]s => %q\n", modulePath, root))
+	writeFile(t, filepath.Join(dir, "go.mod"), fmt.Appendf(nil, "module app\ngo 1.27.0\nrequire %s v0.0.0\nreplace %[1]s => %q\n", modulePath, root))
 	writeFile(t, filepath.Join(dir, "go.sum"), []byte(textOf(t, filepath.Join(root, "go.sum"))))
 	// The module finds all its imports by itself. It is built in a workspace, because Go would compile our packages
 	// again for the version that it requires.

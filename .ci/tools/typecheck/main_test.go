@@ -44,7 +44,7 @@ func TestFaults(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			dir, tree := t.TempDir(), fstest.MapFS{"go.mod": {Data: []byte("module m\ngo 1.26\n")}}
+			dir, tree := t.TempDir(), fstest.MapFS{"go.mod": {Data: []byte("module m\ngo 1.27\n")}}
 			for path, text := range c.files {
 				tree[path] = &fstest.MapFile{Data: []byte(text)}
 			}

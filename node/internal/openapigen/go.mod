@@ -1,6 +1,6 @@
 module github.com/hupe1980/rivven-cluster/node/internal/openapigen
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/hupe1980/rivven-cluster v0.0.0

@@ -104,7 +104,7 @@ func TestApply(t *testing.T) {
 func TestCombine(t *testing.T) {
 	await.Medium(t)
 	root, dir := t.TempDir(), t.TempDir()
-	write(t, filepath.Join(root, "go.mod"), "module example.com/sum\n\ngo 1.26\n")
+	write(t, filepath.Join(root, "go.mod"), "module example.com/sum\n\ngo 1.27\n")
 	write(t, filepath.Join(root, "main.go"), `package main
 
 import "fmt"
