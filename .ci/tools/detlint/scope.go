@@ -58,6 +58,8 @@ var allowed = map[string][]string{
 	// It compacts the JSON and cuts the heading off errors, which are the parts that vary.
 	"ringactor/internal/durable/serving/views/payloads.go": {"protojson.Marshal", "protojson.Unmarshal"},
 	"ringactor/internal/values/plain/codec.go":             {"protojson.MarshalOptions", "protojson.UnmarshalOptions"},
+	// It changes each entry by itself, so the order has no effect.
+	"ringactor/internal/values/plain/unshare.go": {"reflect.Value.MapKeys"},
 	// It sorts the keys at once.
 	"ringactor/internal/values/plain/maps.go": {"reflect.Value.MapKeys"},
 }

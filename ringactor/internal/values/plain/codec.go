@@ -130,9 +130,10 @@ func (c *Codec) decode(text []byte, value any, strict bool) (err error) {
 		err = json.Unmarshal(text, value)
 	}
 	if err != nil {
-		err = errors.New(strings.TrimPrefix(err.Error(), "json: "))
+		return errors.New(strings.TrimPrefix(err.Error(), "json: "))
 	}
-	return err
+	unshare(c.shape, v)
+	return nil
 }
 
 // maxDecoded bounds the memory that decoding JSON from a client or an operator may allocate.

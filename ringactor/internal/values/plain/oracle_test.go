@@ -245,7 +245,10 @@ func TestAnOldProgramStoresWhatTheNewOneWouldOrRefuses(t *testing.T) {
 		change(random(2), written, sort)
 		_, want := encodeAny(t, written, encoder{})
 
-		value, k := decodeAny(t, older, stored), new(Memory).keeper()
+		value, k := reflect.New(older).Elem(), new(Memory).keeper()
+		if err := forType(older).DecodeInto(stored, value.Addr().Interface()); err != nil {
+			t.Fatal(err)
+		}
 		s, before := encodeAny(t, value, encoder{})
 		read := k.newTree(s, value, before)
 		read.stored = stored

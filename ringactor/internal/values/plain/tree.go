@@ -20,7 +20,8 @@ type node struct {
 	// isOmitted says that the node is a zero field, which the encoding of its struct leaves out.
 	isOmitted bool
 	// identity is a hash of which strings in memory the node contains (see numberOf), or 0 if it has none. An
-	// assignment keeps the identity, while decoding allocates new strings. So it tells apart values that look the same.
+	// assignment keeps the identity, while decoding allocates new strings (see unshare). So it tells apart values that
+	// look the same.
 	identity uint64
 
 	unknown []*node // the stored members for which this program has no field
