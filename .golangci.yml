@@ -89,6 +89,8 @@ linters:
       - linters: [staticcheck]
         path: _test\.go$
         text: SA4000|ST1013 # two calls that need not agree are compared; plain status codes read well
+      - linters: [staticcheck]
+        text: 'SA1019: filippo.io/age\.(ParseRecipients|GenerateX25519Identity)' # users have such keys, and every age reads them
       - linters: [unused]
         text: Signature\[In, Out\]\)\.signature # it is called through a generic interface, which the check can't follow
       # A comment has to be there and to be right, whatever its first word; constants explain themselves in blocks.
