@@ -27,7 +27,8 @@ func (b bounds) mayHaveEvents() bool { return !b.isNew && (!b.isKnown || b.start
 type standing struct {
 	// progress is the sum of its offsets, which changes with nearly every commit that moves one.
 	progress uint64
-	// backlog is its lag if it begins at the start of its uncommitted partitions.
+	// backlog is its lag if it begins at the start of the uncommitted partitions that its members have. It may never
+	// read the other ones, as when its client assigns partitions to itself.
 	backlog uint64
 	// unassigned counts its partitions of unknown lag that have neither an offset nor a member.
 	unassigned int
@@ -140,7 +141,9 @@ func (s *survey) measureTopic(name string, rows []client.KafkaGroupPartition, st
 		}
 		if b.isKnown {
 			out.Uncommitted++
-			st.backlog += b.end - b.start
+			if hasRow {
+				st.backlog += b.end - b.start
+			}
 			if len(out.FirstUncommitted) < maxNamedPartitions {
 				out.FirstUncommitted = append(out.FirstUncommitted, uint32(partition))
 			}

@@ -35,7 +35,7 @@ func TestOnlyAGroupThatLeavesGrowthUnansweredStalls(t *testing.T) {
 func followLags(ctx context.Context, w *testkit.World) {
 	must := func(err error) { w.Require("the call succeeds", err == nil, "%v", err) }
 	n, groups := w.Node(1).Running(), via(w, 2)
-	must(n.Topics().Ensure(ctx, "orders", topic.Config{Partitions: 1}))
+	must(n.Topics().Ensure(ctx, "orders", topic.Config{Partitions: 2}))
 	logs, inspector := topiclog.NewClient(n), kafkagroups.NewInspector(n)
 	var end topiclog.Cursor
 	grow := func() {
@@ -81,4 +81,14 @@ func followLags(ctx context.Context, w *testkit.World) {
 	must(testkit.Sleep(ctx, 30*time.Second))
 	g = describe("stuck")
 	w.Require("the lag shrinks", g.LagPerSecond < 0, "%+v", g)
+
+	// The group's client has assigned itself partition 0, and has read all of it.
+	for range 9 {
+		_, err := logs.Append(ctx, "orders", 1, []byte("honey"))
+		must(err)
+		must(testkit.Sleep(ctx, 10*time.Second))
+	}
+	g = describe("stuck")
+	w.Require("a partition that the group doesn't read is no stall",
+		g.StalledSince.IsZero() && g.Uncommitted == 1, "%+v", g)
 }
