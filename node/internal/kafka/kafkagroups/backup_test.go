@@ -110,33 +110,49 @@ func contentOf(t *testing.T, s durable.State) string {
 	return strings.ReplaceAll(text, m.Id, "ID")
 }
 
-// The golden file is a snapshot in format 1. It is never rewritten: a new format gets a file of its own.
+// The golden files are a snapshot in format 1, and one in format 2 whose offset has the time of its commit. They are
+// never rewritten: a new format gets a file of its own.
 func TestGoldenGroupOpens(t *testing.T) {
 	const want = ` PHASE_STABLE 1 consumer range ID ID pod-0 ann 6000 60000 [range]
 metadata "ID" "\n\x06topics"
 assignments "ID" "\x12\x03all"
 offsets "orders 0000000003" "\n\x021d\x10*"
 `
+	withTime := "2" + strings.Replace(want, `*"`, `*TIME"`, 1)
 	play(t, func(w *testkit.World) {
 		j := joining("ann")
 		j.Instance = "pod-0"
 		err := via(w, 1).Commit(context.Background(), "billing", settleAlone(w, "billing", j), offsetsAt(3, 42))
 		w.Require("the commit succeeds", err == nil, "%v", err)
 		written, _ := save(w)
-		if got := contentOf(t, written); got != "2"+strings.Replace(want, `*"`, `*TIME"`, 1) {
+		if got := contentOf(t, written); got != withTime {
 			t.Errorf("this version writes:\n%s", got)
 		}
 	})
-	snapshot, err := os.ReadFile("testdata/format-1.snapshot")
-	if err != nil {
-		t.Fatal(err)
-	}
-	golden, err := durable.ReadState(bytes.NewReader(snapshot))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got := contentOf(t, golden); got != "1"+want {
-		t.Errorf("the golden data has:\n%s", got)
+	for _, c := range []struct {
+		file, content string
+		committedMs   int64
+	}{
+		{"format-1", "1" + want, 0},
+		{"format-2-committed", withTime, 1767225615004},
+	} {
+		snapshot, err := os.ReadFile("testdata/" + c.file + ".snapshot")
+		if err != nil {
+			t.Fatal(err)
+		}
+		golden, err := durable.ReadState(bytes.NewReader(snapshot))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := contentOf(t, golden); got != c.content {
+			t.Errorf("%s has:\n%s", c.file, got)
+		}
+		for _, value := range golden.Items("billing", "offsets") {
+			stored := &groupspb.StoredOffset{}
+			if err := proto.Unmarshal(value, stored); err != nil || stored.CommittedMs != c.committedMs {
+				t.Errorf("%s has the offset %v, want the time %d: %v", c.file, stored, c.committedMs, err)
+			}
+		}
 	}
 }
 
