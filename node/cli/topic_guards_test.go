@@ -92,3 +92,30 @@ func TestCommandsReadTheSameTimes(t *testing.T) {
 		}
 	}
 }
+
+func TestDeleteAndTrimAskIfAGroupHasNeverCommittedInAPartition(t *testing.T) {
+	shop := shoptest.StartWithKafkaGroups(t)
+	t.Setenv("RIVVEN_TOKEN", shoptest.AdminToken)
+	t.Setenv("RIVVEN_SERVER", shop.AdminAddress())
+	for topic, second := range map[string]int{"unread": 3, "read": 0} {
+		shop.NewTopic(topic, 2, second)
+		shop.Commit("picky-"+topic, topic, 2) // all of partition 0, and nothing in partition 1
+	}
+	for _, c := range []struct {
+		line string
+		exit int
+	}{
+		{"trim unread --all", cli.ExitUsage},
+		{"delete unread", cli.ExitUsage},
+		{"delete unread --accept-loss", 0},
+		{"trim read --all", 0},
+		{"delete read", 0},
+	} {
+		out, messages, exit := run(t, strings.Fields("topics "+c.line)...)
+		isNamed := strings.Contains(messages, `group "picky-`)
+		asks := strings.Contains(messages, "add --accept-loss")
+		if exit != c.exit || isNamed != strings.Contains(c.line, "unread") || asks != (c.exit != 0) {
+			t.Errorf("%s: exit %d, want %d\n%s%s", c.line, exit, c.exit, out, messages)
+		}
+	}
+}
