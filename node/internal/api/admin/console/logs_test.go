@@ -203,7 +203,7 @@ func TestTeamInBrowser(t *testing.T) {
 	checkSecrecy()
 	u.looks("team")
 	u.click(".list a", "eu.refunds")
-	u.shows(".record-view", "5 of at most 5")
+	u.shows(".record-view", "5 records")
 	u.looks("topic-records")
 	u.click(".tabs a", "Groups")
 	u.lacks(".record-view", "")
