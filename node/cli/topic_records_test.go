@@ -5,13 +5,17 @@ package cli_test
 import (
 	"context"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/hupe1980/rivven-cluster/internal/messages/ledger"
 	"github.com/hupe1980/rivven-cluster/node/cli"
 	"github.com/hupe1980/rivven-cluster/node/internal/fortests/shoptest"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
 
 // recordsUser runs "topics" against a node whose port for Kafka's clients is off.
@@ -56,6 +60,7 @@ func TestCommandsForRecords(t *testing.T) {
 	shop := shoptest.StartWithRecords(t)
 	for name, test := range map[string]func(recordsUser){
 		"read": testReadCommand, "write": testWriteCommand, "bound": testBoundOfSearch, "follow": testFollowCommand,
+		"transactions": testValuesWaitForTransactions,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv("RIVVEN_TOKEN", shoptest.AdminToken)
@@ -160,5 +165,84 @@ func testFollowCommand(u recordsUser) {
 	interrupt()
 	if code := <-exit; code != 0 || out.String() != "first\nsecond\nthird\n" {
 		u.t.Errorf("exit %d after %q", code, out)
+	}
+}
+
+// writeOpen appends a value to partition 0 in a transaction, and returns the function that ends the transaction.
+func (u recordsUser) writeOpen(topic, value string) (end func(commit bool)) {
+	check := func(_ any, err error) {
+		if err != nil {
+			u.t.Fatal(err)
+		}
+	}
+	ctx, book := u.t.Context(), topiclog.LedgerOf(u.shop.Node.System())
+	started, err := book.Init(ctx, &ledger.Init{Id: value, TimeoutMs: ledger.MaxTimeout.Milliseconds()})
+	check(started, err)
+	join := &ledger.Join{Id: value, Identity: started.Identity, MayAdd: true, Topics: []string{topic}}
+	number, err := book.Join(ctx, join)
+	check(number, err)
+	logs := topiclog.RawOf(topiclog.NewClient(u.shop.Node))
+	check(logs.AppendIn(ctx, number, topic, 0, []topiclog.Record{{Data: []byte(value)}}))
+	return func(commit bool) {
+		check(book.End(ctx, &ledger.End{Id: value, Identity: started.Identity, Commit: commit}))
+	}
+}
+
+func testValuesWaitForTransactions(u recordsUser) {
+	u.run("create paid --partitions 2 --replication-factor 1", "", 0)
+	u.run("write paid plain --partition 0", "", 0)
+	endEarly := u.writeOpen("paid", "early")
+	u.run("write paid after --partition 0", "", 0)
+	before, faults := u.run("read paid --from oldest --values", "", 0)
+	if before != "plain\n" || !strings.Contains(faults, "offset 1") {
+		u.t.Errorf("a read without --follow prints %q and %q, want it to stop at the open record", before, faults)
+	}
+
+	ctx, interrupt := context.WithCancel(u.t.Context())
+	defer interrupt()
+	out, exit := newTranscript(), make(chan int, 1)
+	go func() { exit <- cli.App{}.Run(ctx, u.args("read paid --follow --values"), out, newTranscript()) }()
+	// Once a record of the other partition is printed, the command has seen all that was written before it.
+	pass := func(value string) {
+		u.run("write paid --partition 1 "+value, "", 0)
+		out.await(u.t, value)
+	}
+	out.await(u.t, "plain")
+	pass("one")
+	endEarly(true)
+	endAborted, endLate := u.writeOpen("paid", "aborted"), u.writeOpen("paid", "late")
+	out.await(u.t, "after")
+	pass("two")
+	endLate(true)
+	endAborted(false)
+	u.run("write paid last --partition 0", "", 0)
+	out.await(u.t, "last")
+	interrupt()
+	if code := <-exit; code != 0 || out.String() != "plain\none\nearly\nafter\ntwo\nlate\nlast\n" {
+		u.t.Errorf("exit %d after %q", code, out)
+	}
+}
+
+func TestFollowWarnsOnceAndGoesOn(t *testing.T) {
+	const down = `"skipped":[{"partition":1,"unavailable":true,"waiting":true,"from":7,"why":"it doesn't answer"}]`
+	pages := make(chan string, 4)
+	pages <- down
+	pages <- down + `,"records":[{"value":"tea"}]`
+	pages <- `"skipped":[{"partition":1,"replaced":true,"from":5,"to":7,"why":"a loss was accepted"}]`
+	pages <- `"records":[{"partition":1,"value":"milk"}]`
+	close(pages)
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		fmt.Fprintf(w, `{"next":"more",%s}`, <-pages)
+	}))
+	defer node.Close()
+	out, faults, exit := run(t, "topics", "read", "orders", "-f", "--from", "end", "--values", "--limit", "2",
+		"--server", node.Listener.Addr().String())
+	const want = `warning: partition 1 waits at offset 7: it doesn't answer
+partition 1 goes on
+warning: partition 1 is read again from offset 5: a loss was accepted
+`
+	if exit != 0 || out != "tea\nmilk\n" || faults != want {
+		t.Errorf("exit %d after %q and:\n%s", exit, out, faults)
 	}
 }

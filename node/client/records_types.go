@@ -35,7 +35,7 @@ type RecordQuery struct {
 	Time   *time.Time  `json:"time,omitempty"`   // begin with the records that were stored at or after this time
 	// Partition limits the read to one partition.
 	Partition *uint32 `json:"partition,omitempty"`
-	// Cursor is the field next or newer of an earlier page. It takes the place of From, Offset, Time and Partition.
+	// Cursor is the field next, newer or replay of an earlier page. It replaces From, Offset, Time and Partition.
 	Cursor string `json:"cursor,omitempty"`
 
 	Search *RecordSearch `json:"search,omitempty"`
@@ -44,6 +44,9 @@ type RecordQuery struct {
 	// WaitMs makes a forward read follow the log. Once it has reached the end, it waits so long for new records.
 	// Without it, a read ends where the log ended at its first page.
 	WaitMs int `json:"wait_ms,omitempty" jsonschema:"minimum=0,maximum=5000"`
+	// StopAtOpen makes a forward read stop in each partition before the first record whose transaction is open or lost.
+	// A read that follows the log goes on from there once that transaction is decided.
+	StopAtOpen bool `json:"stop_at_open,omitempty"`
 }
 
 // RecordPart names the part of a record in which a search looks.
@@ -73,6 +76,9 @@ type RecordPage struct {
 	Next string `json:"next,omitempty"`
 	// Newer is the cursor for the records after the newest one. Only the first page from the newest record has it.
 	Newer string `json:"newer,omitempty"`
+	// Replay is the cursor that goes forward through the records that a read from the newest one has returned so far,
+	// and then on to newer ones. Only such a read with stop_at_open has it.
+	Replay string `json:"replay,omitempty"`
 	// Total counts the offsets that the read covers on all its pages, and Remaining those that are still to come.
 	// Compacted logs have fewer records than offsets.
 	Total     uint64 `json:"total"`
@@ -85,11 +91,18 @@ type RecordPage struct {
 // SkippedRecords tells of records that a read had to leave out, because they are gone, damaged or out of reach.
 type SkippedRecords struct {
 	Partition uint32 `json:"partition"`
-	// Unavailable means that the partition didn't answer. This page and all that follow it leave it out.
-	Unavailable bool   `json:"unavailable,omitempty"`
-	From        uint64 `json:"from"`
-	To          uint64 `json:"to"` // exclusive
-	Why         string `json:"why"`
+	// Unavailable means that the partition didn't answer. Without Waiting, this page and all later ones leave it out.
+	Unavailable bool `json:"unavailable,omitempty"`
+	// Waiting means that the read stands at the offset From, because the partition is unavailable, or because of
+	// stop_at_open. A read that follows the log misses nothing, and each of its pages says this until it can go on.
+	Waiting bool `json:"waiting,omitempty"`
+	// Replaced means that a loss was accepted. The records that earlier pages had at these offsets no longer exist, and
+	// the read goes back to From, where the log has gone on with others.
+	Replaced bool `json:"replaced,omitempty"`
+
+	From uint64 `json:"from"`
+	To   uint64 `json:"to"` // exclusive
+	Why  string `json:"why"`
 }
 
 // KeyValue is the key and the value of a record or of a header. Each is either text or base64, and null if both

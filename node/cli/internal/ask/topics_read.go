@@ -1,9 +1,11 @@
 package ask
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -24,6 +26,8 @@ const (
 	newestRecords, tailRecords = 20, 10
 	// followPause keeps a busy log from filling the audit stream, and retryPause lies between two attempts.
 	followPause, retryPause = 200 * time.Millisecond, time.Second
+	// usualTransaction is how long --follow waits for a transaction without a warning.
+	usualTransaction = 5 * time.Second
 )
 
 const readHelp = `Print the records of a log, with all its partitions merged by time. It begins
@@ -34,7 +38,8 @@ of open, aborted and lost transactions.
 Keys and values are cut at 4 KiB unless you add --whole. -o json prints one
 whole record on each line, with base64 for bytes that aren't text. --values
 prints only the values, unchanged if the output is no terminal, and leaves out
-tombstones and all that isn't committed.
+tombstones and all that isn't committed. Going forward, it stops in each
+partition before the first open or lost record, and --follow waits there.
 
 A search that reaches --max-bytes fails, and names the cursor from which you can
 go on. The token needs the right to consume the topic.`
@@ -130,6 +135,8 @@ type recordReader struct {
 	hasAnswer         bool
 	// lacks is set once a partition has been left out.
 	lacks error
+	// waits has the partitions in which the read stands still.
+	waits map[uint32]partitionWait
 }
 
 func (r *recordReader) configure(o readOptions, flags *pflag.FlagSet) (err error) {
@@ -141,6 +148,7 @@ func (r *recordReader) configure(o readOptions, flags *pflag.FlagSet) (err error
 		return err
 	}
 	r.query.Whole = o.whole || o.values || isJSON
+	r.query.StopAtOpen = o.values
 	switch {
 	case o.values && isJSON:
 		return command.Usage("give at most one of --values and -o json")
@@ -188,15 +196,57 @@ func (r *recordReader) next(ctx context.Context, limit int) (*client.RecordPage,
 	r.hasAnswer = true
 	r.query.Cursor = page.Next
 	r.scanned += page.ScannedBytes
+	r.reportWaits(page.Skipped)
 	for _, gap := range page.Skipped {
-		if !gap.Unavailable {
+		switch {
+		case gap.Waiting:
+		case gap.Replaced:
+			r.printer.warn("partition %d is read again from offset %d: %s", gap.Partition, gap.From, gap.Why)
+		case gap.Unavailable:
+			r.lacks = unavailable("partition %d is left out: %s", gap.Partition, gap.Why)
+			r.printer.warn("%v", r.lacks)
+		default:
 			r.printer.warn("partition %d lacks %s: %s", gap.Partition, plural.Offsets(gap.From, gap.To), gap.Why)
-			continue
 		}
-		r.lacks = unavailable("partition %d is left out: %s", gap.Partition, gap.Why)
-		r.printer.warn("%v", r.lacks)
 	}
 	return page, nil
+}
+
+// partitionWait is a stay of the read at one offset of a partition.
+type partitionWait struct {
+	offset     uint64
+	since      time.Time
+	isReported bool
+}
+
+// reportWaits warns once of each partition that stands still, although every page names it, and tells when it goes on.
+func (r *recordReader) reportWaits(skipped []client.SkippedRecords) {
+	waits := map[uint32]partitionWait{}
+	for _, s := range skipped {
+		if !s.Waiting {
+			continue
+		}
+		w, isKnown := r.waits[s.Partition]
+		if !isKnown || w.offset != s.From {
+			w = partitionWait{offset: s.From, since: time.Now()}
+		}
+		switch {
+		case w.isReported:
+		case r.query.WaitMs == 0:
+			r.printer.warn("partition %d is read only up to offset %d: %s", s.Partition, s.From, s.Why)
+			w.isReported = true
+		case s.Unavailable || time.Since(w.since) >= usualTransaction:
+			r.printer.warn("partition %d waits at offset %d: %s", s.Partition, s.From, s.Why)
+			w.isReported = true
+		}
+		waits[s.Partition] = w
+	}
+	for _, number := range slices.Sorted(maps.Keys(r.waits)) {
+		if r.query.WaitMs > 0 && r.waits[number].isReported && !waits[number].isReported {
+			r.printer.note("partition %d goes on", number)
+		}
+	}
+	r.waits = waits
 }
 
 func isOutage(err error) bool {
@@ -267,6 +317,7 @@ func (r *recordReader) follow(ctx context.Context) error {
 }
 
 // printTail prints the newest records in the order in which they were stored, and leaves the cursor after them.
+// With --values it leaves the cursor before them instead, because only a forward read can wait for an open one.
 func (r *recordReader) printTail(ctx context.Context) error {
 	var tail []client.Record
 	newer, wanted := "", min(tailRecords, r.left)
@@ -275,12 +326,13 @@ func (r *recordReader) printTail(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if newer == "" {
-			newer = page.Newer
-		}
+		newer = cmp.Or(page.Replay, newer, page.Newer)
 		tail = append(tail, page.Records...)
 	}
 	r.query.Cursor = newer
+	if r.query.StopAtOpen {
+		return nil
+	}
 	slices.Reverse(tail)
 	return r.print(tail)
 }

@@ -5200,7 +5200,7 @@ components:
       description: LogSummary adds up all replicas of all partitions of a topic.
     LogTransaction:
       properties:
-        number: {type: string, minimum: 0, description: '`number` is in each of its records.'}
+        number: {type: string, minimum: 0, description: '`number` is in each of its records. A team''s token doesn''t get it, because it counts the transactions of all teams.'}
         age_ms: {type: integer, description: '`age_ms` is the time since it began, by the ledger''s clock.'}
         topics:
           items: {type: string}
@@ -5210,7 +5210,7 @@ components:
           type: array
           description: '`groups` are the consumer groups of Kafka''s clients whose offsets it would commit.'
       type: object
-      required: [number, age_ms, topics, groups]
+      required: [age_ms, topics, groups]
       description: LogTransaction is an open transaction of logs. Readers of committed records wait at its first record in each partition.
     LogTrimmed:
       properties:
@@ -5887,6 +5887,7 @@ components:
           type: array
         next: {type: string, description: '`next` is the cursor for the next page. It is missing once the read is complete, unless that follows the log.'}
         newer: {type: string, description: '`newer` is the cursor for the records after the newest one. Only the first page from the newest record has it.'}
+        replay: {type: string, description: '`replay` is the cursor that goes forward through the records that a read from the newest one has returned so far, and then on to newer ones. Only such a read with stop_at_open has it.'}
         total: {type: integer, minimum: 0, description: '`total` counts the offsets that the read covers on all its pages, and `remaining` those that are still to come. Compacted logs have fewer records than offsets.'}
         remaining: {type: integer, minimum: 0, description: '`total` counts the offsets that the read covers on all its pages, and `remaining` those that are still to come. Compacted logs have fewer records than offsets.'}
         scanned_bytes: {type: integer, description: '`scanned_bytes` is the size of the records that this request has looked at, without compression.'}
@@ -5911,11 +5912,12 @@ components:
         offset: {type: integer, minimum: 0, description: 'Needs `partition`, unless the topic has only one.'}
         time: {type: string, format: date-time, description: Begin with the records that were stored at or after this time.}
         partition: {type: integer, minimum: 0, description: '`partition` limits the read to one partition.'}
-        cursor: {type: string, description: '`cursor` is the field next or newer of an earlier page. It takes the place of `from`, `offset`, `time` and `partition`.'}
+        cursor: {type: string, description: '`cursor` is the field next, newer or replay of an earlier page. It replaces `from`, `offset`, `time` and `partition`.'}
         search: {$ref: '#/components/schemas/RecordSearch'}
         limit: {type: integer, maximum: 500, minimum: 0, description: Default 50.}
         whole: {type: boolean, description: Cut nothing.}
         wait_ms: {type: integer, maximum: 5000, minimum: 0, description: '`wait_ms` makes a forward read follow the log. Once it has reached the end, it waits so long for new records. Without it, a read ends where the log ended at its first page.'}
+        stop_at_open: {type: boolean, description: '`stop_at_open` makes a forward read stop in each partition before the first record whose transaction is open or lost. A read that follows the log goes on from there once that transaction is decided.'}
       additionalProperties: false
       type: object
       description: RecordQuery selects records. Set at most one of `from`, `offset` and `time`. Without any, the read begins with the newest record and goes back in time. All others go forward. The partitions are merged by the times of their records.
@@ -6085,8 +6087,10 @@ components:
     SkippedRecords:
       properties:
         partition: {type: integer, minimum: 0}
-        unavailable: {type: boolean, description: '`unavailable` means that the partition didn''t answer. This page and all that follow it leave it out.'}
-        from: {type: integer, minimum: 0}
+        unavailable: {type: boolean, description: '`unavailable` means that the partition didn''t answer. Without `waiting`, this page and all later ones leave it out.'}
+        waiting: {type: boolean, description: '`waiting` means that the read stands at the offset `from`, because the partition is unavailable, or because of stop_at_open. A read that follows the log misses nothing, and each of its pages says this until it can go on.'}
+        replaced: {type: boolean, description: '`replaced` means that a loss was accepted. The records that earlier pages had at these offsets no longer exist, and the read goes back to `from`, where the log has gone on with others.'}
+        from: {type: integer, minimum: 0, description: '`replaced` means that a loss was accepted. The records that earlier pages had at these offsets no longer exist, and the read goes back to `from`, where the log has gone on with others.'}
         to: {type: integer, minimum: 0, description: Exclusive.}
         why: {type: string}
       type: object

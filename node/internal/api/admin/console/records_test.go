@@ -126,6 +126,44 @@ func followRecords(u *user, shop *shoptest.Shop) {
 	u.shows(`.record-view ol > li:last-child`, "0 / 202")
 }
 
+// The test writes the node's answers, because a single node can't lose one partition and keep another.
+func TestFollowingThroughFaultsInBrowser(t *testing.T) {
+	u := newUser(t)
+	shop := shoptest.StartWithRecords(t)
+	u.Open("http://" + shop.AdminAddress() + "/#/topics/orders")
+	u.enter(shoptest.ConsumerToken)
+	u.shows(".record-view [role=status]", "9 records")
+	u.Eval(`window.fetch = ((fetch) => (url, options) => {
+		if (!String(url).includes("/records/")) return fetch(url, options);
+		return new Promise((resolve) => window.pending = { resolve, query: JSON.parse(options.body) });
+	})(window.fetch)`)
+	answer := func(from, skipped string, offsets ...int) {
+		t.Helper()
+		u.Wait("a request from "+from, fmt.Sprintf(`window.pending?.query.from === %q`, from))
+		records := ""
+		for _, offset := range offsets {
+			records += fmt.Sprintf(`{partition: 1, offset: %d, time: "2026-12-24T18:00:00Z", value: "", value_size: 0},`,
+				offset)
+		}
+		u.Eval(fmt.Sprintf(`pending.resolve(Response.json({
+			records: [%s], skipped: [%s], next: "n", newer: "n", total: 0, remaining: 0, scanned_bytes: 0,
+		})); window.pending = null`, records, skipped))
+	}
+	u.click(".record-view button", "Follow")
+	answer("newest", `{partition: 0, unavailable: true, from: 0, to: 0, why: "no leader"}`, 0)
+	u.shows(".record-view", "Partition 0 is left out")
+	answer("newest", "", 2, 1, 0)
+	u.records("1/2 1/1 1/0")
+	u.lacks(".record-view", "left out")
+	answer("end", `{partition: 0, unavailable: true, waiting: true, from: 4, to: 4, why: "it doesn't answer"}`)
+	u.shows(".record-view", "Partition 0 waits at offset 4")
+	answer("end", `{partition: 1, replaced: true, from: 1, to: 3, why: "a loss was accepted"}`, 1)
+	u.records("1/1 1/0")
+	u.shows(".record-view", "Partition 1 is read again from offset 1")
+	u.lacks(".record-view", "waits")
+	u.checkErrors()
+}
+
 // searchLongLog needs a log that takes more than one round of a search.
 func searchLongLog(u *user, shop *shoptest.Shop) {
 	topic := client.CreateTopic{Name: "hay", Partitions: 1, ReplicationFactor: 1}

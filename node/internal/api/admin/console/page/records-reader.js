@@ -64,9 +64,21 @@ export class Reader {
     this.remaining = answer.remaining;
     this.scannedBytes += answer.scanned_bytes;
     this.found += answer.records.length;
-    const isNew = (gap) => !this.skipped.some((known) => known.partition === gap.partition && known.from === gap.from);
-    this.skipped = [...this.skipped, ...(answer.skipped ?? []).filter(isNew)].slice(0, maxNotes);
+    this.#note(answer.skipped ?? [], !query.cursor);
     return answer;
+  }
+
+  // note keeps what the pages have said of missing records. Each page names the partitions that wait, and a first page
+  // those that the read leaves out. They come first, so that the limit never hides them.
+  #note(skipped, isFirstPage) {
+    const kept = this.skipped.filter((known) => !known.waiting && !(isFirstPage && known.unavailable));
+    const isSame = (a, b) => a.partition === b.partition && a.from === b.from && a.why === b.why;
+    const all = [...kept, ...skipped.filter((gap) => !kept.some((known) => isSame(known, gap)))];
+    const gaps = all.filter((gap) => !gap.unavailable).slice(-maxNotes);
+    this.skipped = [...all.filter((gap) => gap.unavailable).slice(0, maxNotes), ...gaps];
+    for (const { partition, from } of skipped.filter((gap) => gap.replaced)) {
+      this.records = this.records.filter((record) => record.partition !== partition || record.offset < from);
+    }
   }
 
   async #readPage(signal) {
@@ -86,8 +98,10 @@ export class Reader {
     const until = state.sender?.audited ? Date.now() + auditedFollowing : Infinity;
     let cursor = "";
     while (!signal.aborted && Date.now() < until) {
-      // Without a search, the view begins with the newest records. It also returns to them when it has fallen behind.
-      const fromNewest = !search && (!cursor || this.remaining > 0);
+      // Without a search, the view begins with the newest records. It also returns to them when it has fallen behind,
+      // and while its cursor lacks a partition.
+      const lacksPartition = this.skipped.some((gap) => gap.unavailable && !gap.waiting);
+      const fromNewest = !search && (!cursor || this.remaining > 0 || lacksPartition);
       const query = fromNewest ? { from: "newest" } : { from: "end", cursor, wait_ms: followWait };
       const page = await this.#ask({ ...query, partition, search, limit: pageSize }, signal);
       if (!page && !this.error?.passing) return;

@@ -7,10 +7,13 @@ import { choicesForm, choicesOf, queryOf } from "./records-form.js";
 import { Reader } from "./records-reader.js";
 import { recordList } from "./records-rows.js";
 
-function skippedNote({ partition, unavailable, from, to, why }) {
+function skippedNote({ partition, unavailable, waiting, replaced, from, to, why }) {
+  const note = (what) => callout("degraded", sentence(`${what}: ${why}`));
+  if (waiting) return note(`Partition ${partition} waits at offset ${from}`);
+  if (replaced) return note(`Partition ${partition} is read again from offset ${from}`);
+  if (unavailable) return note(`Partition ${partition} is left out`);
   const offsets = to - from === 1 ? `Offset ${from}` : `Offsets ${from} to ${to - 1}`;
-  const what = unavailable ? `Partition ${partition} is left out` : `${offsets} of partition ${partition} can't be read`;
-  return callout("degraded", sentence(`${what}: ${why}`));
+  return note(`${offsets} of partition ${partition} can't be read`);
 }
 
 function progress(reader) {

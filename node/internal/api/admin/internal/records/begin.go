@@ -2,13 +2,10 @@ package records
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/node/client"
-	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
 
 // This file finds where a read begins and ends in each partition.
@@ -83,51 +80,13 @@ func (s *Service) locate(ctx context.Context, t Topic, q *client.RecordQuery, p 
 		err = invalid("the offset is %d, but partition %d ends at %d", *q.Offset, p.partition, end.Offset)
 	case q.Offset != nil: // if that is before the start, the read reports what is gone
 		start.Offset = *q.Offset
+		start.Epoch = 0
 	}
 	p.from = min(start.Offset, end.Offset)
 	p.to = end.Offset
+	p.epoch = start.Epoch
+	if goesBack(q) || p.from == p.to {
+		p.epoch = end.Epoch
+	}
 	return err
-}
-
-// extend moves the ends of a forward cursor to those of the logs, and adds the partitions that the topic has gained. A
-// partition that doesn't answer keeps its place, so nothing is missed. It is an error only if none answers.
-func (s *Service) extend(ctx context.Context, t Topic, c *cursor) error {
-	for ; c.partitions != 0 && c.partitions < t.Partitions; c.partitions++ {
-		c.parts = append(c.parts, part{partition: c.partitions, rank: unknownRank})
-	}
-	before := c.remaining()
-	faults := forEach(ctx, len(c.parts), func(ctx context.Context, i int) error {
-		p := &c.parts[i]
-		_, end, err := s.logs.Bounds(ctx, t.Name, p.partition)
-		if err == nil {
-			// The end moves back after an accepted loss, and new records then get those offsets again.
-			p.from = min(p.from, end.Offset)
-			p.to = end.Offset
-		}
-		return err
-	})
-	c.total += c.remaining() - before
-	if slices.Contains(faults, nil) {
-		return nil
-	}
-	return faults[0]
-}
-
-// awaitRecords returns when a partition has records after the cursor's end, or when ctx ends.
-func (s *Service) awaitRecords(ctx context.Context, t Topic, c *cursor, wait time.Duration) {
-	ctx, cancel := context.WithTimeout(ctx, wait)
-	defer cancel()
-	// The least page will do, because it is thrown away. So a follower holds no records while it waits for its turn.
-	how := kafkabatch.Reading{MaxBytes: 1, Wait: wait, WantsAll: true, KeepsBatches: true}
-	var waiting sync.WaitGroup
-	for _, p := range c.parts {
-		waiting.Go(func() {
-			from := topiclog.Cursor{TopicID: t.ID, Offset: p.to}
-			if found, _, err := s.logs.Fetch(ctx, t.Name, p.partition, from, how); err == nil && found.Next.Offset > p.to {
-				cancel()
-			}
-		})
-	}
-	<-ctx.Done() // also if all have failed, or the caller would ask again at once
-	waiting.Wait()
 }

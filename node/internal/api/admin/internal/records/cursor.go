@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	cursorVersion = 1
+	cursorVersion = 2
 	topicIDBytes  = 16
 	// unknownRank comes before the ranks of all records, so a partition that has it is read first.
 	unknownRank = math.MinInt64
@@ -34,8 +34,15 @@ type cursor struct {
 type part struct {
 	partition uint32
 	from, to  uint64
+	// epoch is the leader epoch at the place where the read stands, which is from, or to in a backward read. With it the
+	// log can tell that an accepted loss has given earlier offsets to other records. It is 0 if unknown.
+	epoch uint64
 	// rank is the lowest that any of the remaining records can have.
 	rank int64
+	// waitsFor is what keeps a forward read from going on in this partition.
+	waitsFor obstacle
+	// fault is why the partition hasn't answered during this request. It isn't encoded.
+	fault error
 }
 
 func (p *part) remaining() uint64 { return p.to - p.from }
@@ -65,11 +72,12 @@ func (c *cursor) next() (first *part) {
 	return first
 }
 
-// newer returns a cursor that goes forward from where this one ends.
+// newer returns a cursor that goes forward from where a backward one stands.
 func (c *cursor) newer() *cursor {
 	out := &cursor{topicID: c.topicID, partitions: c.partitions}
 	for _, p := range c.parts {
-		out.parts = append(out.parts, part{partition: p.partition, from: p.to, to: p.to, rank: unknownRank})
+		turned := part{partition: p.partition, from: p.to, to: p.to, epoch: p.epoch, rank: unknownRank}
+		out.parts = append(out.parts, turned)
 	}
 	return out
 }
@@ -89,13 +97,15 @@ func (c *cursor) encode() string {
 		b = binary.AppendUvarint(b, p.from)
 		b = binary.AppendUvarint(b, p.remaining())
 		b = binary.AppendUvarint(b, uint64(p.rank))
+		b = binary.AppendUvarint(b, p.epoch)
+		b = binary.AppendUvarint(b, uint64(p.waitsFor))
 	}
 	return base64.RawURLEncoding.EncodeToString(b)
 }
 
 var errBadCursor = &client.Error{
 	Code:    client.CodeInvalid,
-	Message: "the cursor is malformed: want the field next or newer of an earlier page",
+	Message: "the cursor is malformed: want the field next, newer or replay of an earlier page",
 }
 
 // parseCursor accepts only partitions that a topic has, and each of them once.
@@ -128,6 +138,8 @@ func parseCursor(text string, t Topic) (*cursor, error) {
 		p.from = number(math.MaxInt64)
 		p.to = p.from + number(math.MaxInt64)
 		p.rank = int64(number(math.MaxUint64))
+		p.epoch = number(math.MaxUint64)
+		p.waitsFor = obstacle(number(uint64(lastObstacle)))
 		isRepeated := len(c.parts) > 0 && p.partition <= c.parts[len(c.parts)-1].partition
 		if isRepeated || c.partitions != 0 && p.partition >= c.partitions {
 			return nil, errBadCursor

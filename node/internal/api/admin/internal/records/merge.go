@@ -17,6 +17,8 @@ type match struct {
 	weight int
 	rank   int64
 	part   *part
+	// epoch is that of the leader which has stored the record.
+	epoch uint64
 }
 
 // merge collects the first matches of all partitions, in the order of their ranks.
@@ -71,10 +73,13 @@ func (m *merge) dropLast() (rank int64) {
 
 func (m *merge) giveBack(found match) {
 	found.part.rank = found.rank
+	found.part.epoch = found.epoch
+	found.part.waitsFor = noObstacle
 	if m.cursor.isBackward {
 		found.part.to = found.record.Offset + 1
 	} else {
 		found.part.from = found.record.Offset
+		found.part.to = max(found.part.to, found.part.from) // a loss may have shortened the part since
 	}
 }
 

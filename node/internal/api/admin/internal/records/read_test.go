@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/internal/messages/ledger"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
@@ -27,6 +29,12 @@ type memoryLogs struct {
 	down    int
 	fetches int
 	onFetch func()
+	// lostFrom is the offset from which epoch 2 has replaced the events of epoch 1, or nil.
+	lostFrom *uint64
+	// runs are the transactions of partition 0.
+	runs []ledger.Run
+	// waits counts the requests that have waited for records in partition 0.
+	waits int
 }
 
 func (m *memoryLogs) topic() Topic {
@@ -40,13 +48,36 @@ func (m *memoryLogs) Bounds(_ context.Context, _ string, number uint32) (start, 
 	if events := m.events[number]; len(events) > 0 {
 		end.Offset = events[len(events)-1].Offset + 1
 	}
+	end.Epoch = m.epochAt(math.MaxUint64)
 	return topiclog.Cursor{Offset: m.start}, end, nil
+}
+
+func (m *memoryLogs) epochAt(offset uint64) uint64 {
+	if m.lostFrom != nil && offset >= *m.lostFrom {
+		return 2
+	}
+	return 1
+}
+
+func (m *memoryLogs) Fetch(_ context.Context, _ string, number uint32, from topiclog.Cursor,
+	_ kafkabatch.Reading) (topiclog.Page, []kafkabatch.Stored, error) {
+	if number == 0 {
+		m.waits++
+	}
+	return topiclog.Page{Next: from}, nil, nil
 }
 
 func (m *memoryLogs) Inspect(_ context.Context, _ string, number uint32, from topiclog.Cursor, maxBytes int) (topiclog.Page, []ledger.Run, error) {
 	m.fetches++
 	if m.onFetch != nil {
 		m.onFetch()
+	}
+	if int(number) == m.down {
+		return topiclog.Page{}, nil, partition.ErrNoLeader
+	}
+	if m.lostFrom != nil && from.Epoch == 1 && from.Offset > *m.lostFrom {
+		next := topiclog.Cursor{TopicID: topicID, Epoch: 1, Offset: *m.lostFrom}
+		return topiclog.Page{}, nil, &topiclog.LostError{Why: "parted", Next: next}
 	}
 	if from.Offset < m.start {
 		return topiclog.Page{}, nil, &topiclog.LostError{Why: "trimmed", Next: topiclog.Cursor{TopicID: topicID, Offset: m.start}}
@@ -60,8 +91,12 @@ func (m *memoryLogs) Inspect(_ context.Context, _ string, number uint32, from to
 		if maxBytes < 0 && len(out.Events) > 0 {
 			break
 		}
+		e.Next = topiclog.Cursor{TopicID: topicID, Epoch: m.epochAt(e.Offset), Offset: e.Offset + 1}
 		out.Events = append(out.Events, e)
-		out.Next.Offset = e.Offset + 1
+		out.Next = e.Next
+	}
+	if number == 0 {
+		return out, m.runs, nil
 	}
 	return out, nil, nil
 }
@@ -256,7 +291,10 @@ func TestPreviewEndsBetweenCharacters(t *testing.T) {
 }
 
 func FuzzCursor(f *testing.F) {
-	valid := &cursor{topicID: topicID, partitions: 3, total: 9, parts: []part{{0, 1, 5, unknownRank}, {2, 0, 0, -7}}}
+	valid := &cursor{topicID: topicID, partitions: 3, total: 9, parts: []part{
+		{partition: 0, from: 1, to: 5, rank: unknownRank},
+		{partition: 2, epoch: 3, rank: -7, waitsFor: noAnswer},
+	}}
 	f.Add(valid.encode())
 	f.Add(valid.encode()[:30])
 	f.Add((&cursor{topicID: topicID, parts: []part{{partition: 3}}}).encode())

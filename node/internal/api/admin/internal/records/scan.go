@@ -40,6 +40,10 @@ type scan struct {
 	filter  *filter
 	isWhole bool
 	merge   *merge
+	// stopsAtOpen is the query's StopAtOpen.
+	stopsAtOpen bool
+	// passesFaults lets a partition that fails wait at its place, so that a follower goes on with the others.
+	passesFaults bool
 
 	// fetchBytes is the size of the next fetch.
 	fetchBytes int
@@ -71,31 +75,33 @@ func (s *scan) run(ctx context.Context, work time.Duration) error {
 	return nil
 }
 
-// fetch returns a part's events from an offset on, and the offset at which to go on. That is always higher, and at most
-// the part's end.
-func (s *scan) fetch(ctx context.Context, p *part, from uint64) (_ *page, next uint64, _ error) {
+// fetch returns a part's events from a place on. The page's Next is after the gap if the place is at one.
+func (s *scan) fetch(ctx context.Context, p *part, at topiclog.Cursor) (*page, error) {
 	if err := s.rest(ctx); err != nil {
-		return nil, 0, err
+		return nil, err
 	}
-	at := topiclog.Cursor{TopicID: s.topic.ID, Offset: from}
 	found, runs, err := s.logs.Inspect(ctx, s.topic.Name, p.partition, at, s.fetchBytes)
-	next = found.Next.Offset
+	if !s.cursor.isBackward && divergence(err, at) != nil {
+		return nil, err
+	}
 	why := ""
 	if lost, ok := errors.AsType[*topiclog.LostError](err); ok && lost.Next.TopicID == s.topic.ID {
-		next, why = lost.Next.Offset, lost.Why
+		found.Next, why = lost.Next, lost.Why
 	} else if gap, ok := errors.AsType[*topiclog.GapError](err); ok {
-		next, why = gap.Next.Offset, "they are damaged in all copies"
+		found.Next, why = gap.Next, "they are damaged in all copies"
 	} else if err != nil {
-		return nil, 0, err
-	}
-	if next <= from || next > p.to { // an accepted loss or a cleaning can move the end of a log back
-		next = p.to
+		return nil, err
 	}
 	if why != "" {
-		s.skip(client.SkippedRecords{Partition: p.partition, From: from, To: next, Why: why})
+		to := found.Next.Offset
+		if to <= at.Offset || s.cursor.isBackward && to > p.to {
+			to = p.to
+		}
+		s.skip(client.SkippedRecords{Partition: p.partition, From: at.Offset, To: to, Why: why})
 	}
+	count := len(found.Events)
 	found.Events = slices.DeleteFunc(found.Events, func(e topiclog.Event) bool { return e.Offset >= p.to })
-	return &page{Page: found, runs: runs, hasRecords: s.topic.HasRecords}, next, nil
+	return &page{Page: found, runs: runs, hasRecords: s.topic.HasRecords, isClipped: len(found.Events) < count}, nil
 }
 
 // rest makes a search pause for as long as it has worked. So it takes at most half of a processor, and half of the time
@@ -114,7 +120,7 @@ func (s *scan) rest(ctx context.Context) error {
 func (s *scan) skip(gap client.SkippedRecords) {
 	for i := range s.skipped {
 		known := &s.skipped[i]
-		if known.Partition == gap.Partition && known.From <= gap.To && gap.From <= known.To {
+		if !known.Replaced && known.Partition == gap.Partition && known.From <= gap.To && gap.From <= known.To {
 			known.From = min(known.From, gap.From)
 			known.To = max(known.To, gap.To)
 			return
@@ -131,7 +137,7 @@ func (s *scan) look(in *page, e *topiclog.Event) bool {
 
 func (s *scan) matchOf(p *part, in *page, e *topiclog.Event) match {
 	record, weight := in.show(e, s.isWhole)
-	return match{record: record, weight: weight, part: p}
+	return match{record: record, weight: weight, part: p, epoch: e.Next.Epoch}
 }
 
 // pass moves a part's rank on to that of a record. The rank never falls, even if a new leader's clock was behind.
@@ -143,28 +149,67 @@ func (s *scan) growFetches() { s.fetchBytes = min(maxGrowth*s.fetchBytes, storag
 
 // stepForward reads one page of a partition.
 func (s *scan) stepForward(ctx context.Context, p *part) error {
-	in, next, err := s.fetch(ctx, p, p.from)
-	if err != nil {
+	p.waitsFor = noObstacle
+	fetching := ctx
+	if s.passesFaults {
+		var cancel context.CancelFunc
+		fetching, cancel = context.WithTimeout(ctx, min(boundsTimeout, live.Remaining(ctx, time.Minute)/2))
+		defer cancel()
+	}
+	at := p.place(s.topic)
+	in, err := s.fetch(fetching, p, at)
+	switch lost := divergence(err, at); {
+	case lost != nil:
+		s.cursor.total += at.Offset - lost.Next.Offset
+		s.skipped = append(s.skipped, p.goBack(lost))
+	case err == nil:
+		s.takeForward(p, in)
+	case s.passesFaults && ctx.Err() == nil:
+		p.fault = err
+		s.stop(p, noAnswer)
+	default:
 		return err
 	}
+	return nil
+}
+
+// takeForward moves a part through a page.
+func (s *scan) takeForward(p *part, in *page) {
+	began := p.from
 	for i := range in.Events {
 		e := &in.Events[i]
-		p.from = e.Offset + 1
+		isMatch := s.look(in, e)
+		if run, found := in.runOf(e); isMatch && s.stopsAtOpen && found && run.IsUndecided() {
+			p.moveTo(topiclog.Cursor{Epoch: e.Next.Epoch, Offset: e.Offset})
+			s.stop(p, obstacleOfFate[run.Fate])
+			return
+		}
+		p.moveTo(e.Next)
 		s.pass(p, e.Time)
-		if !s.look(in, e) {
+		if !isMatch {
 			continue
 		}
 		found := s.matchOf(p, in, e)
 		found.rank = p.rank
 		if !s.merge.add(found) {
-			return nil
+			return
 		}
 	}
-	p.from = next
+	if in.isClipped || in.Next.Offset <= began { // an accepted loss or a cleaning can move the end of a log back
+		s.stop(p, noObstacle)
+		return
+	}
+	p.moveTo(in.Next)
 	if p.remaining() > 0 {
 		s.growFetches()
 	}
-	return nil
+}
+
+// stop ends a part where the read stands. A read that follows the log extends it from there.
+func (s *scan) stop(p *part, why obstacle) {
+	s.cursor.total -= min(p.remaining(), s.cursor.total)
+	p.to = p.from
+	p.waitsFor = why
 }
 
 // window is what a backward read has found between an offset and the end of a part.
@@ -196,6 +241,7 @@ func (s *scan) stepBackward(ctx context.Context, p *part) error {
 		}
 	}
 	p.to = w.from
+	p.epoch = 0
 	if !w.oldest.IsZero() {
 		s.pass(p, w.oldest)
 	}
@@ -222,12 +268,15 @@ func (s *scan) readWindow(ctx context.Context, p *part) (*window, error) {
 			w = &window{from: p.to - s.cursor.span}
 			at = w.from
 		}
-		in, next, err := s.fetch(ctx, p, at)
+		in, err := s.fetch(ctx, p, topiclog.Cursor{TopicID: s.topic.ID, Offset: at})
 		if err != nil {
 			return nil, err
 		}
 		s.addPage(w, p, in)
-		at = next
+		if in.Next.Offset <= at { // an accepted loss or a cleaning can move the end of a log back
+			break
+		}
+		at = in.Next.Offset
 		if at < p.to {
 			s.growFetches()
 		}

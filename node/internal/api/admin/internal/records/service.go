@@ -106,21 +106,27 @@ func (s *Service) Read(ctx, patience context.Context, t Topic, q *client.RecordQ
 	case c.isBackward && q.Cursor == "":
 		out.Newer = c.newer().encode()
 	case follows && c.remaining() == 0:
-		err = s.follow(ctx, patience, t, c, time.Duration(q.WaitMs)*time.Millisecond)
+		var replaced []client.SkippedRecords
+		replaced, err = s.follow(ctx, patience, t, c, time.Duration(q.WaitMs)*time.Millisecond)
+		out.Skipped = append(out.Skipped, replaced...)
 	}
 	if err != nil {
 		return nil, err
 	}
-	work := &scan{logs: s.logs, topic: t, cursor: c, filter: f, isWhole: q.Whole}
+	work := &scan{logs: s.logs, topic: t, cursor: c, filter: f, isWhole: q.Whole, stopsAtOpen: q.StopAtOpen}
+	work.passesFaults = follows && len(c.parts) > 1
 	work.merge = newMerge(c, cmp.Or(q.Limit, defaultLimit))
 	if err := s.inTurn(ctx, work); err != nil {
 		return nil, err
 	}
 	out.Records = work.merge.finish()
-	out.Total = c.total
 	out.Remaining = c.remaining()
+	out.Total = max(c.total, out.Remaining)
 	out.ScannedBytes = work.scannedBytes
-	out.Skipped = append(out.Skipped, work.skipped...)
+	out.Skipped = slices.Concat(out.Skipped, work.skipped, c.waiting())
+	if c.isBackward && q.StopAtOpen {
+		out.Replay = c.newer().encode()
+	}
 	if out.Remaining > 0 || follows {
 		out.Next = c.encode()
 	}
@@ -144,22 +150,6 @@ func checkQuery(t Topic, q *client.RecordQuery) error {
 		return invalid("wait_ms is %d, want 0 to %d", q.WaitMs, client.MaxRecordWait.Milliseconds())
 	}
 	return t.checkPartition(q.Partition)
-}
-
-// follow extends a cursor that has reached its end, and waits if there is nothing new.
-func (s *Service) follow(ctx, patience context.Context, t Topic, c *cursor, wait time.Duration) error {
-	select {
-	case s.followers <- struct{}{}:
-		defer func() { <-s.followers }()
-	default:
-		return fail(client.CodeBusy, "%d requests are following logs already: try again, or ask another node", maxFollowers)
-	}
-	if err := s.extend(ctx, t, c); err != nil || c.remaining() > 0 {
-		return err
-	}
-	// Half of the request's time must be left to read what has come.
-	s.awaitRecords(patience, t, c, min(wait, live.Remaining(ctx, 2*wait)/2))
-	return s.extend(ctx, t, c)
 }
 
 func (s *Service) inTurn(ctx context.Context, work *scan) error {

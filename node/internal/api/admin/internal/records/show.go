@@ -25,10 +25,21 @@ type page struct {
 	topiclog.Page
 	runs       []ledger.Run
 	hasRecords bool
+	// isClipped means that the log has returned further events, which lie after the end of the read.
+	isClipped bool
 }
 
 // isTombstone is false in a plain topic, which can't tell a null value from an empty one.
 func (p *page) isTombstone(e *topiclog.Event) bool { return p.hasRecords && e.Data == nil }
+
+// runOf reports false for an event outside of transactions.
+func (p *page) runOf(e *topiclog.Event) (ledger.Run, bool) {
+	i, found := slices.BinarySearchFunc(p.runs, e.Offset, ledger.Run.Compare)
+	if !found {
+		return ledger.Run{}, false
+	}
+	return p.runs[i], true
+}
 
 // show returns one of the page's events as the API shows it, and the memory that this takes. The result shares no
 // memory with the page.
@@ -43,8 +54,8 @@ func (p *page) show(e *topiclog.Event, isWhole bool) (_ client.Record, weight in
 	if at := e.ProducedAt.UTC(); at.Year() >= 0 && at.Year() <= 9999 { // JSON can't show all that a producer may send
 		r.ProducedAt = at
 	}
-	if i, found := slices.BinarySearchFunc(p.runs, e.Offset, ledger.Run.Compare); found {
-		r.Transaction = fates[p.runs[i].Fate]
+	if run, found := p.runOf(e); found {
+		r.Transaction = fates[run.Fate]
 	}
 	most := client.RecordPreviewBytes
 	if isWhole {
