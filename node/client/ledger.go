@@ -28,8 +28,8 @@ type TransactionalID struct {
 
 // LogTransaction is an open transaction of logs. Readers of committed records wait at its first record in each partition.
 type LogTransaction struct {
-	// Number is in each of its records.
-	Number uint64 `json:"number,string"`
+	// Number is in each of its records. A team's token doesn't get it, because it counts the transactions of all teams.
+	Number uint64 `json:"number,string,omitempty"`
 	// AgeMillis is the time since it began, by the ledger's clock.
 	AgeMillis int64    `json:"age_ms"`
 	Topics    []string `json:"topics"`

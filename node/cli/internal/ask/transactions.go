@@ -88,7 +88,11 @@ func (a transactionCommands) idTable(b *bytes.Buffer, ids []client.Transactional
 		timeout := time.Duration(id.TimeoutMillis) * time.Millisecond
 		if tx := id.Open; tx != nil {
 			age := (time.Duration(tx.AgeMillis) * time.Millisecond).Round(100 * time.Millisecond)
-			t.Row(id.ID, tx.Number, age, timeout, someNames(tx.Topics), someNames(tx.Groups))
+			number := "-" // for a team's token
+			if tx.Number != 0 {
+				number = fmt.Sprint(tx.Number)
+			}
+			t.Row(id.ID, number, age, timeout, someNames(tx.Topics), someNames(tx.Groups))
 		} else {
 			t.Row(id.ID, "-", "-", timeout, "-", "-")
 		}

@@ -41,8 +41,23 @@ func setJSONHeaders(h http.Header) {
 }
 
 func (s *Server) fail(w http.ResponseWriter, r *http.Request, e *client.Error) {
-	if e.Code == client.CodeInternal {
-		s.log.Error("request failed", zap.String("method", r.Method), zap.String("path", r.URL.Path), zap.String("message", e.Message))
+	s.failWith(w, r, e, e)
+}
+
+// failCensored is fail for an error of a handler, whose text a team may not see.
+func (s *Server) failCensored(w http.ResponseWriter, r *http.Request, e *client.Error) {
+	s.failWith(w, r, e, teamOf(r).censor(e))
+}
+
+// failWith logs the cause of a failure, and answers with e.
+func (s *Server) failWith(w http.ResponseWriter, r *http.Request, cause, e *client.Error) {
+	if cause.Code == client.CodeInternal || cause != e {
+		level := zap.ErrorLevel
+		if cause.Code != client.CodeInternal {
+			level = zap.DebugLevel // during an outage, each request of a team would add a line
+		}
+		s.log.Log(level, "request failed",
+			zap.String("method", r.Method), zap.String("path", r.URL.Path), zap.String("message", cause.Message))
 	}
 	if failure, ok := r.Context().Value(failureKey{}).(*client.Code); ok {
 		*failure = e.Code

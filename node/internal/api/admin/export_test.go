@@ -32,3 +32,6 @@ func Add[In, Out any](s *Server, op operation.Of[In, Out], answer func(http.Resp
 
 // LedgerOf lets a test replace the ledger of transactions.
 var LedgerOf = &ledgerOf
+
+// LogsOf lets a test replace the logs whose records are read and written.
+var LogsOf = &logsOf

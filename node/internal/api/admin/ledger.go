@@ -3,9 +3,12 @@ package admin
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"net/http"
+	"regexp"
+	"slices"
 	"strconv"
 	"time"
 	"unicode/utf8"
@@ -71,7 +74,11 @@ func (s ledgerHandlers) listIDs(_ http.ResponseWriter, r *http.Request) (*client
 	if err != nil {
 		return nil, err
 	}
-	return pageOfIDs(r.Context(), book, request, teamOf(r))
+	t := teamOf(r)
+	if t.isLimited() && request.OnlyOpen {
+		return pageOfOwnTransactions(r.Context(), book, request.From, t)
+	}
+	return pageOfIDs(r.Context(), book, request, t)
 }
 
 // idsPerPage is the most ids that the ledger puts on a page.
@@ -92,9 +99,6 @@ func pageOfIDs(ctx context.Context, book ledger.Client, request *ledger.List, t 
 			}
 			if len(out.IDs) == idsPerPage {
 				out.Next = p.Id
-				if request.OnlyOpen {
-					out.Next = strconv.FormatUint(p.Open.GetNumber(), 10)
-				}
 				return out, nil
 			}
 			id := transactionalIDOf(p, listing.NowMs)
@@ -107,6 +111,54 @@ func pageOfIDs(ctx context.Context, book ledger.Client, request *ledger.List, t 
 		}
 		request = &ledger.List{OnlyOpen: request.OnlyOpen, From: listing.Next}
 	}
+}
+
+// sortKeyOf orders open transactions by age, without their numbers. It has a hash in place of the id, because a
+// whole id could make it longer than the parameter from may be.
+func sortKeyOf(p *ledger.Producer) string {
+	hash := sha256.Sum256([]byte(p.Id))
+	return fmt.Sprintf("%015d-%x", p.Open.GetBeganMs(), hash[:8])
+}
+
+var sortKeyPattern = regexp.MustCompile(`^(\d{15}-[0-9a-f]{16})?$`)
+
+// pageOfOwnTransactions returns a team's open transactions from a sort key on. The ledger pages by their numbers,
+// which a team must not learn, not even by trying them as the start of a page. So each request reads all of its pages.
+func pageOfOwnTransactions(ctx context.Context, book ledger.Client, from string,
+	t team) (*client.TransactionalIDs, error) {
+	if !sortKeyPattern.MatchString(from) {
+		return nil, invalid("from is %.50q, want the field next of the previous page", from)
+	}
+	type keyed struct {
+		key string
+		id  client.TransactionalID
+	}
+	var own []keyed
+	for next, hasMore := "", true; hasMore; hasMore = next != "" {
+		listing, err := book.List(ctx, &ledger.List{OnlyOpen: true, From: next})
+		if err != nil {
+			return nil, consumerError(err)
+		}
+		for _, p := range listing.Producers {
+			if key := sortKeyOf(p); key >= from && t.seesTransactionalID(p.Id) {
+				id := transactionalIDOf(p, listing.NowMs)
+				t.censorTransaction(id.Open)
+				own = append(own, keyed{key, id})
+			}
+		}
+		slices.SortFunc(own, func(a, b keyed) int { return cmp.Compare(a.key, b.key) })
+		own = own[:min(len(own), idsPerPage+1)]
+		next = listing.Next
+	}
+	out := &client.TransactionalIDs{IDs: []client.TransactionalID{}}
+	for i, k := range own {
+		if i == idsPerPage {
+			out.Next = k.key
+			break
+		}
+		out.IDs = append(out.IDs, k.id)
+	}
+	return out, nil
 }
 
 func transactionalIDOf(p *ledger.Producer, nowMs int64) client.TransactionalID {

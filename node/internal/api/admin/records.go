@@ -23,6 +23,9 @@ import (
 // maxRecordsBody fits 1 MiB of records, even if JSON escapes every byte of them.
 const maxRecordsBody = 7 << 20
 
+// logsOf is a variable so that this package's tests can make a partition fail.
+var logsOf = records.LogsOf
+
 // recordRight is the right to consume a topic, or to produce to it.
 type recordRight struct {
 	need  operation.Need
@@ -49,7 +52,7 @@ type recordHandlers struct {
 func (s *Server) recordTable() []route {
 	h := recordHandlers{parts: s.parts()}
 	h.service = sync.OnceValue(func() *records.Service {
-		return records.New(records.LogsOf(topiclog.NewClient(topicHandlers{h.parts})))
+		return records.New(logsOf(topiclog.NewClient(topicHandlers{h.parts})))
 	})
 	return []route{
 		{Spec: api.ReadRecords().Spec, body: jsonBody, serve: h.readRecords},
@@ -110,6 +113,7 @@ func (s recordHandlers) readRecords(w http.ResponseWriter, r *http.Request) erro
 	if refusal := s.server().stillAllowed(r); refusal != nil { // the token may have been revoked during the wait
 		return refusal
 	}
+	teamOf(r).censorRecords(page)
 	auditDetail(r, func() string { return describeRead(&q, page) })
 	return s.answerWithRecords(w, page)
 }

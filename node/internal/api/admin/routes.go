@@ -163,7 +163,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, route route) {
 	}
 	rec := &recorder{ResponseWriter: w, status: http.StatusOK, last: s.requests.draining}
 	if err := route.serve(rec, r.WithContext(ctx)); err != nil {
-		s.fail(rec, r, teamOf(r).censor(s.addQuorumLoss(backend.APIError(err))))
+		s.failCensored(rec, r, s.addQuorumLoss(backend.APIError(err)))
 	}
 	if carriesWrites(r) && rec.status == http.StatusOK {
 		return

@@ -2,12 +2,14 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
 
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/access"
+	"github.com/hupe1980/rivven-cluster/node/internal/api/admin/internal/records"
 )
 
 // team is the sender of a request if it has a role for Kafka's clients. Such a token sees what Kafka's protocol would
@@ -48,19 +50,40 @@ func (t team) forbid(what, name string) error {
 // withheld replaces the texts of failures for a team, because they may name other topics, nodes or files.
 const withheld = "the cluster can't answer now: try again, or ask an operator"
 
-// censor keeps the errors that are about the request itself.
+// aboutRequest lists the codes of the errors that are about the request itself.
+var aboutRequest = []client.Code{
+	client.CodeInvalid, client.CodeForbidden, client.CodeUnauthorized, client.CodeNotFound, client.CodeRefused,
+	client.CodeTooLarge, client.CodeMediaType,
+}
+
+// censor replaces the text of an error that is about the cluster. It advises to try again only where that can help.
 func (t team) censor(e *client.Error) *client.Error {
-	isAboutRequest := slices.Contains([]client.Code{
-		client.CodeInvalid, client.CodeForbidden, client.CodeUnauthorized, client.CodeNotFound, client.CodeRefused,
-	}, e.Code)
-	if !t.isLimited() || isAboutRequest {
+	if !t.isLimited() || slices.Contains(aboutRequest, e.Code) {
 		return e
 	}
 	message := withheld
-	if e.Code == client.CodeUnknownOutcome {
+	switch partial, isPartial := errors.AsType[*records.PartialWriteError](e.Cause); {
+	case isPartial:
+		message = partial.Error()
+	case e.Code == client.CodeUnknownOutcome:
 		message = "the cluster hasn't answered, so it is unknown whether the request has taken effect"
+	case e.Code == client.CodeInternal:
+		message = "the request has failed, and may have taken effect: ask an operator to look at the node's log"
+	case e.Code == client.CodeLimitExceeded:
+		message = "the request exceeds a limit of the cluster: ask an operator"
+	case e.Code.HTTPStatus() < http.StatusServiceUnavailable:
+		message = "the cluster has refused the request: ask an operator"
 	}
 	return &client.Error{Code: e.Code, Message: message, Cause: e}
+}
+
+// censorRecords removes the errors of partitions that haven't answered.
+func (t team) censorRecords(page *client.RecordPage) {
+	for i := range page.Skipped {
+		if skipped := &page.Skipped[i]; t.isLimited() && skipped.Unavailable {
+			skipped.Why = "it doesn't answer"
+		}
+	}
 }
 
 // censorTopic removes the reasons of moves, which describe nodes and their disks.
@@ -102,9 +125,11 @@ func (t team) censorGroup(g *client.KafkaGroup) {
 	}
 }
 
-// censorTransaction removes the topics and groups that another token has added under one of the team's ids.
+// censorTransaction removes the topics and groups that another token has added under one of the team's ids. It also
+// removes the number, because the gap between two numbers counts what the other teams have begun meanwhile.
 func (t team) censorTransaction(tx *client.LogTransaction) {
-	if tx != nil {
+	if tx != nil && t.isLimited() {
+		tx.Number = 0
 		tx.Topics = slices.DeleteFunc(tx.Topics, func(name string) bool { return !t.seesTopic(name) })
 		tx.Groups = slices.DeleteFunc(tx.Groups, func(name string) bool { return !t.seesGroup(name) })
 	}

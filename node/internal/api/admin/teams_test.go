@@ -3,18 +3,23 @@
 package admin_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/api/admin"
+	"github.com/hupe1980/rivven-cluster/node/internal/api/admin/internal/records"
 	"github.com/hupe1980/rivven-cluster/node/internal/fortests/shoptest"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
 
 func teamClient(t *testing.T, shop *shoptest.Shop) *client.Client {
@@ -28,11 +33,16 @@ func teamClient(t *testing.T, shop *shoptest.Shop) *client.Client {
 func TestTeamLearnsNothingOfOthers(t *testing.T) {
 	shop := shoptest.StartWithTeams(t)
 	wildcard := regexp.MustCompile(`\{[^}]*\}`)
+	bodies := map[string]string{
+		"POST /v1/topics/{name}/records":      `{"records":[{"value":"tea"}]}`,
+		"POST /v1/topics/{name}/records/read": `{}`,
+	}
 	ask := func(operation, name string) (int, string) {
 		t.Helper()
-		method, path, _ := strings.Cut(operation, " ")
+		method, path, _ := strings.Cut(strings.Replace(operation, "{partition}/records/{offset}", "0/records/0", 1), " ")
 		r := request{
 			method: method,
+			body:   bodies[operation],
 			path:   wildcard.ReplaceAllLiteralString(path, url.PathEscape(name)),
 			header: map[string]string{"Authorization": "Bearer " + shoptest.EuropeToken},
 		}
@@ -41,9 +51,6 @@ func TestTeamLearnsNothingOfOthers(t *testing.T) {
 	}
 	var answered []string
 	for operation := range loadSpec(t).operations() {
-		if strings.Contains(operation, "/records") { // they have rights and tests of their own
-			continue
-		}
 		for _, own := range []string{"eu.orders", shoptest.OddGroup} {
 			status, body := ask(operation, own)
 			if strings.Contains(body, shoptest.Secret) || strings.Contains(body, `:7000`) {
@@ -64,7 +71,9 @@ func TestTeamLearnsNothingOfOthers(t *testing.T) {
 	want := []string{
 		"GET /v1/consumers", "GET /v1/kafka-groups", "GET /v1/kafka-groups/{group}",
 		"GET /v1/kinds/openapi.json", // it describes the token's kinds, of which a team has none
-		"GET /v1/ledger/ids", "GET /v1/topic-summaries", "GET /v1/topics/{name}", "GET /v1/topics/{name}/log", "GET /v1/whoami",
+		"GET /v1/ledger/ids", "GET /v1/topic-summaries", "GET /v1/topics/{name}", "GET /v1/topics/{name}/log",
+		"GET /v1/topics/{name}/partitions/{partition}/records/{offset}", "GET /v1/whoami",
+		"POST /v1/topics/{name}/records", "POST /v1/topics/{name}/records/read",
 	}
 	if got := slices.Compact(slices.Sorted(slices.Values(answered))); !slices.Equal(got, want) {
 		t.Errorf("a team may use\n%q, want\n%q", got, want)
@@ -132,8 +141,50 @@ func TestTeamPagesThroughItsOwnIDs(t *testing.T) {
 		if len(first.IDs) != 1000 || len(second.IDs) != 51 || second.Next != "" {
 			t.Fatalf("all=%t: the pages have %d and %d ids, and then %q follows", all, len(first.IDs), len(second.IDs), second.Next)
 		}
-		if next := second.IDs[0]; first.Next != next.ID && first.Next != fmt.Sprint(next.Open.Number) {
-			t.Errorf("all=%t: the first page points to %q, which isn't the team's next id", all, first.Next)
+		if all && first.Next != second.IDs[0].ID {
+			t.Errorf("the first page points to %q, which isn't the team's next id", first.Next)
+		}
+		seen := map[string]bool{}
+		for _, id := range slices.Concat(first.IDs, second.IDs) {
+			if seen[id.ID] || id.Open.Number != 0 {
+				t.Fatalf("all=%t: %q is repeated, or has the number %d", all, id.ID, id.Open.Number)
+			}
+			seen[id.ID] = true
+		}
+		if _, err := strconv.ParseUint(first.Next, 10, 64); err == nil {
+			t.Errorf("all=%t: the first page points to the number %s", all, first.Next)
 		}
 	}
+}
+
+// If a team could begin a page at a number, it could find the numbers of its transactions by bisection.
+func TestTeamCannotPageByNumber(t *testing.T) {
+	shop := shoptest.StartWithTeams(t)
+	from := client.TransactionalIDOptions{From: fmt.Sprint(shop.BeginIn("eu-late", "", "eu.orders"))}
+	if page, err := teamClient(t, shop).TransactionalIDs(t.Context(), from); !errors.Is(err, client.CodeInvalid) {
+		t.Errorf("%+v, %v", page, err)
+	}
+}
+
+func TestTeamIsNotToldWhyAPartitionIsLeftOut(t *testing.T) {
+	shop := shoptest.StartWithTeams(t)
+	logs := *admin.LogsOf
+	*admin.LogsOf = func(c *topiclog.Client) records.Logs { return logsWithoutFirst{logs(c)} }
+	t.Cleanup(func() { *admin.LogsOf = logs })
+	for c, isTold := range map[*client.Client]bool{shop.Admin: true, teamClient(t, shop): false} {
+		skipped := must(c.ReadRecords(t.Context(), "eu.orders", client.RecordQuery{}))(t).Skipped
+		if len(skipped) != 1 || strings.Contains(skipped[0].Why, shoptest.Secret) != isTold {
+			t.Errorf("%+v, want the cause only for an admin", skipped)
+		}
+	}
+}
+
+// logsWithoutFirst fails for partition 0.
+type logsWithoutFirst struct{ records.Logs }
+
+func (l logsWithoutFirst) Bounds(ctx context.Context, topic string, number uint32) (_, _ topiclog.Cursor, _ error) {
+	if number == 0 {
+		return topiclog.Cursor{}, topiclog.Cursor{}, errors.New("the disk is full of " + shoptest.Secret)
+	}
+	return l.Logs.Bounds(ctx, topic, number)
 }

@@ -53,6 +53,17 @@ func (s *Service) Write(ctx context.Context, t Topic, in []client.NewRecord) (*c
 	return out, nil
 }
 
+// PartialWriteError is the Cause of a write that has failed in some of its partitions. Its text doesn't say why, so it
+// can be shown to any caller.
+type PartialWriteError struct {
+	// Stored lists the partitions that have taken their records.
+	Stored []uint32
+}
+
+func (e *PartialWriteError) Error() string {
+	return fmt.Sprintf("the records for the partitions %v are stored, but those for the others may not be", e.Stored)
+}
+
 // appendAll returns the offset of the first record in each partition.
 func (s *Service) appendAll(ctx context.Context, t Topic, batches map[uint32][]topiclog.Record) (map[uint32]uint64, error) {
 	var (
@@ -75,8 +86,9 @@ func (s *Service) appendAll(ctx context.Context, t Topic, batches map[uint32][]t
 	}
 	appending.Wait()
 	if len(faults) > 0 && len(firsts) > 0 { // any other code would invite the caller to send them all again
-		return nil, fail(client.CodeUnknownOutcome, "the records for the partitions %v are stored, but others have failed: %v",
-			slices.Sorted(maps.Keys(firsts)), faults[0])
+		partial := &PartialWriteError{Stored: slices.Sorted(maps.Keys(firsts))}
+		message := fmt.Sprintf("%v: %v", partial, faults[0])
+		return nil, &client.Error{Code: client.CodeUnknownOutcome, Message: message, Cause: partial}
 	}
 	return firsts, errors.Join(faults...)
 }
