@@ -131,7 +131,10 @@ func TestSnapshotReplacesPatchesThatWait(t *testing.T) {
 		w.On(testkit.Match{Node: n.ID(), Message: (*applier.Verified)(nil), Actor: group}, func(testkit.Event) {
 			waiting = before.GetCommit() - min(before.GetCommit(), before.GetApplied()+applied)
 		})
-		w.On(testkit.Match{Message: (*snapshots.Send)(nil)}, func(testkit.Event) { n.Disk().SetModel(healthy) })
+		w.On(testkit.Match{Message: (*snapshots.Send)(nil)}, func(testkit.Event) {
+			// The node is just repeating its checkpoint. That must fail once more, or no entry would wait.
+			w.At(w.Now()+2*time.Millisecond, func() { n.Disk().SetModel(healthy) })
+		})
 		w.Net().ClearFaults()
 		w.Await("all replicas agree", time.Minute, testkit.SameIndexes)
 		w.Require("changes in memory are bounded", waiting > keys/2 && most < 10<<20, "%d entries waited for the snapshot, and up to %d bytes were in memory", waiting, most)
