@@ -246,3 +246,35 @@ warning: partition 1 is read again from offset 5: a loss was accepted
 		t.Errorf("exit %d after %q and:\n%s", exit, out, faults)
 	}
 }
+
+func TestTeamListsItsTopics(t *testing.T) {
+	shop := shoptest.StartWithTeams(t)
+	t.Setenv("RIVVEN_TOKEN", shoptest.EuropeToken)
+	out, faults := recordsUser{t, shop}.run("list", "", 0)
+	if !strings.Contains(out, "eu.refunds") || strings.Contains(out, shoptest.Secret) || faults != "" {
+		t.Errorf("want only the team's topics, and no warning:\n%s%s", out, faults)
+	}
+}
+
+func TestReadSaysWhyItPrintsNothing(t *testing.T) {
+	const down = `"skipped":[{"partition":1,"unavailable":true,"why":"it is offline"}]`
+	for _, c := range []struct{ flags, page, want string }{
+		{"", `"total":0`, "there are no records here\n"},
+		{"--search tea", `"total":9`, "no record matches\n"},
+		{"-o json", `"total":0`, ""},
+		{"--follow", down + `,"newer":"more"`, "warning: partition 1 is left out: it is offline\n" +
+			"error: --follow can't begin while a partition is unavailable: " +
+			"try again, or choose another with --partition\n"},
+	} {
+		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", "application/json")
+			fmt.Fprintf(w, "{%s}", c.page)
+		}))
+		line := fmt.Sprint("topics read orders --server ", node.Listener.Addr(), " ", c.flags)
+		out, faults, _ := run(t, strings.Fields(line)...)
+		node.Close()
+		if out != "" || faults != c.want {
+			t.Errorf("%q prints %q and %q, want %q", c.flags, out, faults, c.want)
+		}
+	}
+}

@@ -9,6 +9,7 @@ func (operations) ListTopics() (op operation.Of[none, *Topics]) {
 	op.Spec = declare(spec{
 		Route:      "GET /v1/topics",
 		Needs:      operation.ReadOnly,
+		Teams:      true,
 		Summary:    "List topics by name.",
 		Parameters: []parameter{prefixParam, afterParam, limitParam, staleParam},
 		Answer:     "One page.",

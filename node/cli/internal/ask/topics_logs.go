@@ -59,6 +59,9 @@ func (a topicCommands) logsOf(ctx context.Context, c *client.Client, topics []cl
 	all, p := &client.Logs{}, newPager[client.LogSummary](0)
 	for p.needsPage() {
 		page, err := c.Logs(ctx, client.ListOptions{Prefix: prefix, After: p.last.Name})
+		if errors.Is(err, client.CodeForbidden) { // a team's token lists its topics without their sizes
+			return nil
+		}
 		if err != nil {
 			a.warnOfMissingLogs(err)
 			return nil

@@ -133,6 +133,7 @@ type recordReader struct {
 	left              int
 	scanned, maxBytes int64
 	hasAnswer         bool
+	hasRecords        bool
 	// lacks is set once a partition has been left out.
 	lacks error
 	// waits has the partitions in which the read stands still.
@@ -258,6 +259,7 @@ func isOutage(err error) bool {
 
 func (r *recordReader) print(records []client.Record) error {
 	r.left -= len(records)
+	r.hasRecords = r.hasRecords || len(records) > 0
 	return r.printer.printAll(records)
 }
 
@@ -277,6 +279,11 @@ func (r *recordReader) readOnce(ctx context.Context) error {
 		share := 100 * (page.Total - page.Remaining) / max(page.Total, 1)
 		switch {
 		case page.Next == "":
+			if !r.hasRecords && isSearch {
+				r.printer.note("no record matches")
+			} else if !r.hasRecords {
+				r.printer.note("there are no records here")
+			}
 			return r.lacks
 		case r.left == 0:
 			r.printer.note("for further records, add --cursor %s", page.Next)
@@ -313,7 +320,11 @@ func (r *recordReader) follow(ctx context.Context) error {
 			return err
 		}
 	}
-	return r.lacks
+	if r.lacks != nil {
+		return unavailable("--follow can't begin while a partition is unavailable: " +
+			"try again, or choose another with --partition")
+	}
+	return nil
 }
 
 // printTail prints the newest records in the order in which they were stored, and leaves the cursor after them.

@@ -71,8 +71,8 @@ func TestTeamLearnsNothingOfOthers(t *testing.T) {
 	want := []string{
 		"GET /v1/consumers", "GET /v1/kafka-groups", "GET /v1/kafka-groups/{group}",
 		"GET /v1/kinds/openapi.json", // it describes the token's kinds, of which a team has none
-		"GET /v1/ledger/ids", "GET /v1/topic-summaries", "GET /v1/topics/{name}", "GET /v1/topics/{name}/log",
-		"GET /v1/topics/{name}/partitions/{partition}/records/{offset}", "GET /v1/whoami",
+		"GET /v1/ledger/ids", "GET /v1/topic-summaries", "GET /v1/topics", "GET /v1/topics/{name}",
+		"GET /v1/topics/{name}/log", "GET /v1/topics/{name}/partitions/{partition}/records/{offset}", "GET /v1/whoami",
 		"POST /v1/topics/{name}/records", "POST /v1/topics/{name}/records/read",
 	}
 	if got := slices.Compact(slices.Sorted(slices.Values(answered))); !slices.Equal(got, want) {
@@ -125,6 +125,18 @@ func TestTeamGetsOnlyItsOwnFigures(t *testing.T) {
 	team = teamClient(t, shop)
 	if g := must(team.KafkaGroup(ctx, shoptest.OddGroup))(t); g.Lag != 2 || len(g.History) > 0 || g.Owner != "" {
 		t.Errorf("the team sees %+v", g)
+	}
+}
+
+func TestTeamPagesThroughItsOwnTopics(t *testing.T) {
+	shop := shoptest.StartWithTeams(t)
+	shop.NewTopic("a.hush", 0)
+	team := teamClient(t, shop)
+	for after, want := range map[string]string{"": "eu.orders true", "eu.orders": "eu.refunds false"} {
+		page := must(team.Topics(t.Context(), client.ListOptions{After: after, Limit: 1}))(t)
+		if len(page.Topics) != 1 || fmt.Sprint(page.Topics[0].Name, " ", page.More) != want {
+			t.Errorf("after %q: %+v, want %s", after, page, want)
+		}
 	}
 }
 

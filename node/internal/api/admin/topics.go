@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -69,6 +70,9 @@ func (s topicHandlers) listTopics(_ http.ResponseWriter, r *http.Request) (*clie
 	if err != nil {
 		return nil, err
 	}
+	if t := teamOf(r); t.isLimited() {
+		return s.listOwnTopics(r.Context(), p, t)
+	}
 	list, more, err := s.reader(p.stale).List(r.Context(), topic.Page{Prefix: p.prefix, After: p.after, Limit: p.limit})
 	if err != nil {
 		return nil, topicReadError(err)
@@ -78,6 +82,39 @@ func (s topicHandlers) listTopics(_ http.ResponseWriter, r *http.Request) (*clie
 		out.Topics = append(out.Topics, topicOf(d))
 	}
 	return &out, nil
+}
+
+// A team's page ends once it has so many topics, or so many partitions.
+const maxOwnTopics, maxOwnPartitions = 1000, 10_000
+
+// listOwnTopics reads as many of the metadata's pages as it takes to fill one with a team's topics. Short pages would
+// tell the team how many other topics there are.
+func (s topicHandlers) listOwnTopics(ctx context.Context, p page, t team) (*client.Topics, error) {
+	out := &client.Topics{Topics: []client.Topic{}}
+	limit, partitions := int(min(cmp.Or(p.limit, maxOwnTopics), maxOwnTopics)), 0
+	for next := (topic.Page{Prefix: p.prefix, After: p.after}); ; {
+		list, more, err := s.reader(p.stale).List(ctx, next)
+		if err != nil {
+			return nil, topicReadError(err)
+		}
+		for _, d := range list {
+			next.After = d.Name
+			if !t.seesTopic(d.Name) {
+				continue
+			}
+			if len(out.Topics) == limit || partitions >= maxOwnPartitions {
+				out.More = true
+				return out, nil
+			}
+			own := topicOf(d)
+			t.censorTopic(&own)
+			out.Topics = append(out.Topics, own)
+			partitions += len(own.Partitions)
+		}
+		if !more || len(list) == 0 {
+			return out, nil
+		}
+	}
 }
 
 func (s topicHandlers) getTopic(_ http.ResponseWriter, r *http.Request) (*client.Topic, error) {
