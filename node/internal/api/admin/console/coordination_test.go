@@ -37,7 +37,7 @@ func TestCoordinationInBrowser(t *testing.T) {
 	go waiter.Lock(ctx, odd)
 
 	u.Open("http://" + shop.AdminAddress() + "/#/coordination")
-	u.enter(shoptest.ViewerToken)
+	u.enter(shoptest.SupportToken)
 	u.shows(".list", shown+"1 of 11", "uploads1 of 30")
 	u.click(`[aria-label="Lock .."]`, "")
 	u.shows(".detail", "Lock ..", "Holds")
