@@ -32,7 +32,8 @@ func TestGoDoc(t *testing.T) {
 	t.Run("command", func(t *testing.T) {
 		await.Long(t)
 		for s := range named {
-			cmd := exec.CommandContext(t.Context(), "go", "doc", "-c", "./"+s.dir, s.name)
+			cmd := exec.CommandContext(t.Context(), "go", "doc", "-c", s.name)
+			cmd.Dir = s.dir
 			cmd.Env = append(os.Environ(), "GO111MODULE=off") // or each call lists all modules, though it reads only this directory
 			if out, err := cmd.CombinedOutput(); err != nil {
 				t.Errorf("go doc ./%s %s: %v\n%s", s.dir, s.name, err, out)
