@@ -1,7 +1,7 @@
 version: "2"
 
 run:
-  timeout: 15m
+  timeout: 40m # in the gate it gets only the processor time that the tests leave
   build-tags: [long]
   relative-path-mode: gomod
 
