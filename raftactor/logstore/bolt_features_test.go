@@ -42,7 +42,13 @@ func TestARecordedLevelStaysAndChangesTheFormat(t *testing.T) {
 		}
 	}
 	r.write(GroupWrite{Group: "g", Entries: sizedEntries(4, 1, 3, 10)})
-	if _, err := r.shrink(); err != nil {
+	// Only the store's own goroutine may replace the file, and that goroutine calls back after a step of a wipe.
+	shrunk := make(chan error, 1)
+	r.WipeStep(true, func(_ bool, wipeErr error) {
+		_, err := r.shrink()
+		shrunk <- errors.Join(wipeErr, err)
+	})
+	if err := <-shrunk; err != nil {
 		t.Fatal(err)
 	}
 	r.reopen()
