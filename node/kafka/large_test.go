@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/client"
@@ -241,6 +242,7 @@ func largeHaveManyRecords(c *cluster) {
 }
 
 func largeHaveTheMostRecords(c *cluster) {
+	await.Long(c.t) // a million records are too slow for the race detector, which sees the same code with 100,000
 	w, values := c.dial(0), make([]string, kafkabatch.MaxRecords)
 	batch := kafka.Batch(allCodecs[4], values...)
 	wantCode(c.t, "create", w.createTopic("most", 3, tenMiB), nil)
