@@ -17,7 +17,7 @@ type match struct {
 	weight int
 	rank   int64
 	part   *part
-	// epoch is that of the leader which has stored the record.
+	// epoch is the leader epoch in which the record was stored.
 	epoch uint64
 }
 
