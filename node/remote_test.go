@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/config"
@@ -23,7 +24,7 @@ func TestRemoteFollowsTheConfiguration(t *testing.T) {
 		rate   int
 		idle   time.Duration
 	}{
-		"a port of its own":     {func(cfg *node.Config) { cfg.Gossip.BindPort = freePort(t) }, false, 0, 15 * time.Minute},
+		"a port of its own":     {func(cfg *node.Config) { cfg.Gossip.BindPort = freeport.Ports(t, 1)[0] }, false, 0, 15 * time.Minute},
 		"any port":              {func(cfg *node.Config) { cfg.Gossip.BindPort = config.AnyPort }, false, 0, 15 * time.Minute},
 		"the main one":          {func(cfg *node.Config) { cfg.Gossip.BindPort = f.ports[0] }, true, 0, 15 * time.Minute},
 		"a limit on large data": {func(cfg *node.Config) { cfg.Remote.BulkRate = 512 }, false, 512 << 10, 15 * time.Minute},

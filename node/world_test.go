@@ -3,12 +3,9 @@ package node_test
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"os"
 	"path/filepath"
 	"strconv"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -16,6 +13,7 @@ import (
 	"go.uber.org/zap/zaptest"
 
 	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
@@ -41,8 +39,8 @@ func newFleet(t testing.TB, count int) *fleet {
 	if testing.Verbose() {
 		f.log = zaptest.NewLogger(t, zaptest.Level(zap.InfoLevel))
 	}
+	f.ports = freeport.Ports(t, count)
 	for i := range count {
-		f.ports = append(f.ports, freePort(t))
 		f.certify(uint64(i+1), f.dataDir(i))
 	}
 	return f
@@ -126,27 +124,6 @@ func until(t testing.TB, what string, limit time.Duration, ok func() error) {
 			t.Fatalf("%s: not within %v: %v", what, limit, err)
 		}
 	}
-}
-
-// nextPort counts through ports below the range from which the system chooses free ports.
-var nextPort atomic.Uint32
-
-func init() { nextPort.Store(rand.Uint32N(12_000)) }
-
-// freePort returns a free port that other programs are unlikely to use before the test does.
-func freePort(t testing.TB) int {
-	t.Helper()
-	for range 100 {
-		port := 20_000 + int(nextPort.Add(1)%12_000)
-		c, err := net.ListenPacket("udp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
-		if err != nil {
-			continue
-		}
-		_ = c.Close()
-		return port
-	}
-	t.Fatal("no free port between 20000 and 32000")
-	return 0
 }
 
 func writeFile(t testing.TB, path string, b []byte) {

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
@@ -18,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 	"github.com/hupe1980/rivven-cluster/node/cli"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor"
@@ -57,13 +57,8 @@ func startDevCluster(t *testing.T) *devCluster {
 // reserveDevPorts chooses UDP ports that neither the system nor another test gives away while their node is down.
 func reserveDevPorts(t *testing.T, dir string) {
 	var free []any
-	for _, offset := range rand.Perm(1_000) {
-		if s, err := net.ListenPacket("udp", fmt.Sprint("127.0.0.1:", 19_000+offset)); err == nil {
-			_ = s.Close()
-			if free = append(free, 19_000+offset); len(free) == 6 {
-				break
-			}
-		}
+	for _, port := range freeport.Ports(t, 6) {
+		free = append(free, port)
 	}
 	ports := fmt.Appendf(nil, `[{"main":%d,"gossip":%d},{"main":%d,"gossip":%d},{"main":%d,"gossip":%d}]`, free...)
 	if err := os.WriteFile(filepath.Join(dir, "dev.json"), ports, 0o600); err != nil {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -17,6 +16,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 	"github.com/hupe1980/rivven-cluster/node/client"
 )
 
@@ -72,16 +72,6 @@ func cutInBody(w http.ResponseWriter, _ *http.Request) {
 	panic(http.ErrAbortHandler)
 }
 
-func refusedAddress(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
-}
-
 func connect(t *testing.T, addresses ...string) *client.Client {
 	t.Helper()
 	c, err := client.New(client.Config{Addresses: addresses})
@@ -117,7 +107,7 @@ func TestFailover(t *testing.T) {
 		{name: "unauthorized", first: failing(client.CodeUnauthorized), read: client.CodeUnauthorized, write: client.CodeUnauthorized},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			address := refusedAddress(t)
+			address := freeport.Address(t)
 			if tt.first != nil {
 				address = serve(t, tt.first).URL
 			}
@@ -144,7 +134,7 @@ func TestFailover(t *testing.T) {
 }
 
 func TestAnAnswerIsReportedRatherThanANodeThatIsDown(t *testing.T) {
-	down, up := refusedAddress(t), serve(t, failing(client.CodeUnavailable)).URL
+	down, up := freeport.Address(t), serve(t, failing(client.CodeUnavailable)).URL
 	for _, addresses := range [][]string{{up, down}, {down, up}} {
 		if _, err := connect(t, addresses...).GetConfig(t.Context(), "k"); !errors.Is(err, client.CodeUnavailable) {
 			t.Errorf("%v: %v", addresses, err)

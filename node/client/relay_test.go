@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 	"github.com/hupe1980/rivven-cluster/internal/web/relay"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor"
@@ -91,7 +92,7 @@ func TestViaRepeatsOnlyWhereThatIsSafe(t *testing.T) {
 
 func TestViaKeepsItsIDAndOnlyTheFirstAttemptMayGoUnrecorded(t *testing.T) {
 	calls, next := make(chan *relay.Call, 3), inTurn(cut, relaying)
-	c := connect(t, refusedAddress(t), serve(t, func(w http.ResponseWriter, r *http.Request) {
+	c := connect(t, freeport.Address(t), serve(t, func(w http.ResponseWriter, r *http.Request) {
 		var request relay.Request
 		_ = json.NewDecoder(r.Body).Decode(&request)
 		calls <- request.Call
@@ -110,7 +111,7 @@ func TestViaKeepsItsIDAndOnlyTheFirstAttemptMayGoUnrecorded(t *testing.T) {
 func TestViaEndsWithItsContext(t *testing.T) {
 	short, stop := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer stop()
-	is(t, sendVia(short, connect(t, refusedAddress(t)), accounts.Kind), ringactor.ErrUnavailable, context.DeadlineExceeded)
+	is(t, sendVia(short, connect(t, freeport.Address(t)), accounts.Kind), ringactor.ErrUnavailable, context.DeadlineExceeded)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	c := connect(t, serve(t, func(w http.ResponseWriter, r *http.Request) {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 	"github.com/hupe1980/rivven-cluster/node/client"
 )
 
@@ -50,7 +51,7 @@ func TestStreamContinuesWhereItWasInterrupted(t *testing.T) {
 }
 
 func TestStreamThatCannotBegin(t *testing.T) {
-	for _, err := range connect(t, refusedAddress(t)).Events(t.Context(), client.EventOptions{}) {
+	for _, err := range connect(t, freeport.Address(t)).Events(t.Context(), client.EventOptions{}) {
 		if !errors.Is(err, client.CodeUnreachable) {
 			t.Error(err)
 		}

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 	"github.com/hupe1980/rivven-cluster/internal/web/relay"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/fortests/shoptest"
@@ -52,7 +53,7 @@ func (c insistent) Relay(ctx context.Context, request relay.Request) (answer *re
 
 func newService(t *testing.T, ofLetters ...ringactor.KindOption) service {
 	s := service{shop: shoptest.StartWithKind(t, accounts.Kind, echoes, letters.With(ringactor.Replicas(1)).With(ofLetters...))}
-	s.cluster = ringactor.Via(insistent{s.client(t, shoptest.ServiceToken, refusedAddress(t))})
+	s.cluster = ringactor.Via(insistent{s.client(t, shoptest.ServiceToken, freeport.Address(t))})
 	s.shop.Until("the indexes are ready", func() bool {
 		return errors.Join(errorOf(byOwner.Lookup(t.Context(), s.shop, "x")), errorOf(byCents.Count(t.Context(), s.shop)),
 			errorOf(letters.Page(t.Context(), s.shop, 1, workflow.Filter{})), errorOf(set.Request(t.Context(), s.shop, "zed", account{Owner: "Zed"}))) == nil

@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 	"github.com/hupe1980/rivven-cluster/node/client"
 )
 
@@ -57,7 +58,7 @@ type appCluster struct {
 
 func newAppCluster(t *testing.T, count int) *appCluster {
 	t.Helper()
-	c := &appCluster{cluster: newCluster(t, count), programs: thisVersion(t), replicas: min(count, 3), ports: freePorts(t, count)}
+	c := &appCluster{cluster: newCluster(t, count), programs: thisVersion(t), replicas: min(count, 3), ports: freeport.Ports(t, count)}
 	c.api = c.clientOf(c.members...)
 	// A connection that was opened and never used would delay the app's shutdown.
 	c.http = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 32, IdleConnTimeout: 200 * time.Millisecond}}

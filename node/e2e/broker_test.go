@@ -19,6 +19,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 )
 
 const (
@@ -34,7 +36,7 @@ const (
 func TestBroker(t *testing.T) { // not parallel: its nodes and their load need the processors
 	b := &brokerRun{example: startExample(t, "broker")}
 	t.Logf("-e2e.seed=%d", b.seed)
-	b.nodes, b.ports = slices.Clone(b.members), append(b.ports, freePorts(t, 3)...)
+	b.nodes, b.ports = slices.Clone(b.members), append(b.ports, freeport.Ports(t, 3)...)
 	b.checkEdges()
 	b.command(b.nodes[0], "topics", "create", "sources", "--partitions", strconv.Itoa(brokerPartitions))
 	var producing sync.WaitGroup

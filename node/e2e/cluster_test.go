@@ -22,6 +22,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
 )
@@ -107,7 +108,7 @@ func newCluster(t testing.TB, count int) *cluster {
 // add prepares a member with a certificate and free ports, but does not start it.
 func (c *cluster) add(id int) *member {
 	c.t.Helper()
-	ports := freePorts(c.t, 3)
+	ports := freeport.Ports(c.t, 3)
 	m := &member{c: c, id: id, main: ports[0], gossip: ports[1], admin: ports[2], config: filepath.Join(c.dir, fmt.Sprintf("node%d.yaml", id)), log: &output{}}
 	c.members = append(c.members, m)
 	c.certify(c.ca, uint64(id), m.dataDir())

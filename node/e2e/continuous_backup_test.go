@@ -32,6 +32,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/backups/bucket"
 	"github.com/hupe1980/rivven-cluster/internal/backups/points"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 	"github.com/hupe1980/rivven-cluster/node/s3"
 )
 
@@ -58,7 +59,7 @@ func useStore(t *testing.T) {
 // startStore runs SeaweedFS on loopback with the bucket "backups". It returns the URL of a proxy, which
 // fails while down is set, and answers like S3 for an archived object if a path ends with archived.
 func startStore(c *cluster, down *atomic.Bool, archived *atomic.Pointer[string]) string {
-	t, dir, ports := c.t, c.t.TempDir(), freePorts(c.t, 8)
+	t, dir, ports := c.t, c.t.TempDir(), freeport.Ports(c.t, 8)
 	identities := filepath.Join(dir, "s3.json")
 	writeFile(t, identities, fmt.Appendf(nil, `{"identities": [{"name": "test", "actions": ["Admin", "Read", "List", "Write"],
 		"credentials": [{"accessKey": %q, "secretKey": %q}]}]}`, storeKey, storeSecret))
@@ -327,7 +328,7 @@ func (b *savedBank) newNode() *member {
 
 func (b *savedBank) restores(further int, from ...string) {
 	b.t.Helper()
-	m, port := b.newNode(), freePorts(b.t, 1)[0]
+	m, port := b.newNode(), freeport.Ports(b.t, 1)[0]
 	b.offline(slices.Concat([]string{"backup", "restore", "--config", m.config, "--identity", "key"}, from)...)
 	m.runProgram(b.programs.node, nil, "run", "--config", m.config, "--listen", fmt.Sprint("127.0.0.1:", port))
 	b.hasTotal(port, further, witnessCents)

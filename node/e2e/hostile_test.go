@@ -25,6 +25,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/start/joining"
@@ -254,7 +255,7 @@ func TestHostileMember(t *testing.T) {
 		dir := filepath.Join(c.dir, "stranger")
 		c.certify(c.ca, 9, dir)
 		before := c.state(victims[0], 0)
-		i := c.intrude(remote.Identity{NodeID: 9, Name: "stranger", ClusterID: clusterID, DirectoryID: actors.ID{9}, Generation: 1}, dir, fmt.Sprintf("127.0.0.1:%d", freePorts(t, 1)[0]))
+		i := c.intrude(remote.Identity{NodeID: 9, Name: "stranger", ClusterID: clusterID, DirectoryID: actors.ID{9}, Generation: 1}, dir, fmt.Sprintf("127.0.0.1:%d", freeport.Ports(t, 1)[0]))
 		c.sendHostileMessages(i, victims, nil)
 		for _, m := range victims {
 			c.unchanged(m, 0, before)
@@ -307,7 +308,7 @@ func (c *cluster) lookUp(m *member) *actors.PeerInfo {
 	c.t.Helper()
 	dir := filepath.Join(c.dir, "observer")
 	c.certify(c.ca, 8, dir)
-	i := c.intrude(remote.Identity{NodeID: 8, Name: "observer", DirectoryID: actors.ID{8}, Generation: 1}, dir, fmt.Sprintf("127.0.0.1:%d", freePorts(c.t, 1)[0]))
+	i := c.intrude(remote.Identity{NodeID: 8, Name: "observer", DirectoryID: actors.ID{8}, Generation: 1}, dir, fmt.Sprintf("127.0.0.1:%d", freeport.Ports(c.t, 1)[0]))
 	defer i.remote.Shutdown(false)
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 	"github.com/hupe1980/rivven-cluster/node/client"
 )
 
@@ -25,7 +26,7 @@ var backfillMegabytes = flag.Int64("e2e.backfill", 2000, "the size of the partit
 
 // newStockKafka prepares nodes of rivven-node, and names the first to Kafka's clients.
 func newStockKafka(t *testing.T, count int) recordedKafka {
-	c, ports := newAppCluster(t, count), freePorts(t, count)
+	c, ports := newAppCluster(t, count), freeport.Ports(t, count)
 	c.programs.app = ""
 	for i, m := range c.members {
 		m.moreYAML = fmt.Sprintf("  kafka:\n    bind_address: 127.0.0.1:%d\n", ports[i])

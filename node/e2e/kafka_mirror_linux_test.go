@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 )
 
 const singleBrokerProperties = `
@@ -121,7 +123,7 @@ kafka-configs.sh() { '%s' org.apache.kafka.tools.ConfigCommand "$@"; }
 }
 
 func (m *migration) startSource(java []string) {
-	ports, file := freePorts(m.t, 2), filepath.Join(m.dir, "server.properties")
+	ports, file := freeport.Ports(m.t, 2), filepath.Join(m.dir, "server.properties")
 	writeFile(m.t, file, fmt.Appendf(nil, singleBrokerProperties, ports[0], ports[1], filepath.Join(m.dir, "kafka")))
 	m.launch(java, "../kafka/testdata/Broker.java", file)
 	m.source = recordedKafka{m.appCluster, fmt.Sprint("127.0.0.1:", ports[0])}

@@ -18,6 +18,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 )
 
 // These tests run the programs that need compacted topics. Each gets only the settings without which it doesn't start.
@@ -35,7 +37,7 @@ func startKafkaHost(t *testing.T, settings string) kafkaHost {
 	needKcat(t)
 	k := newStockKafka(t, 3)
 	var addresses []string
-	for i, port := range freePorts(t, len(k.members)) {
+	for i, port := range freeport.Ports(t, len(k.members)) {
 		k.address = fmt.Sprint("127.0.0.1:", port)
 		addresses = append(addresses, k.address)
 		k.members[i].environment = []string{"RIVVEN_KAFKA_BIND_ADDRESS=" + k.address}
@@ -277,7 +279,7 @@ const workerClass = "org.apache.kafka.connect.cli.ConnectDistributed"
 // configureWorker returns the file with a Connect worker's settings, and the address of its API.
 func (k kafkaHost) configureWorker() (file, api string) {
 	file = filepath.Join(k.dir, "worker.properties")
-	api = fmt.Sprint("http://127.0.0.1:", freePorts(k.t, 1)[0])
+	api = fmt.Sprint("http://127.0.0.1:", freeport.Ports(k.t, 1)[0])
 	writeFile(k.t, file, fmt.Appendf(nil, workerProperties, k.brokers, api))
 	return file, api
 }

@@ -23,6 +23,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 )
 
 var (
@@ -249,7 +251,7 @@ func (c *largeCluster) measure(b *testing.B, filled, keys int) {
 }
 
 func startLarge(b *testing.B, flags ...string) *largeCluster {
-	c := &largeCluster{cluster: newCluster(b, 3), ports: freePorts(b, 3), flags: flags}
+	c := &largeCluster{cluster: newCluster(b, 3), ports: freeport.Ports(b, 3), flags: flags}
 	if c.app = *largeProgram; c.app == "" {
 		c.app = filepath.Join(c.dir, "large")
 		if _, err := stdoutOf("go", "build", "-o", c.app, "github.com/hupe1980/rivven-cluster/node/e2e/internal/large"); err != nil {

@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 )
 
 var savedLogMB = flag.Int("e2e.log-mb", 500, "the size of the logs in BenchmarkLogBackups")
@@ -37,7 +39,7 @@ func startLargeLogs(b *testing.B, every time.Duration) *largeLogs {
 	public, _ := c.operate("backup", "keygen", c.key)
 	b.Setenv("RIVVEN_LOGS_TOPICS", "*")
 	var brokers []string
-	for i, port := range freePorts(b, 3) {
+	for i, port := range freeport.Ports(b, 3) {
 		brokers = append(brokers, fmt.Sprint("127.0.0.1:", port))
 		c.members[i].app = true // for the default timers
 		c.members[i].environment = []string{

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 )
 
 // BenchmarkRestorePoints measures backups on a schedule, to a directory, at the first size of -e2e.keys.
@@ -60,7 +62,7 @@ func (c *savedLarge) sizes(b *testing.B) {
 	b.Logf("writing 1%% of the keys adds %.2f%%", 100*(diskBytes(c.to)-first)/first)
 	c.killAll()
 
-	restored := &largeCluster{cluster: newCluster(b, 1), app: c.app, ports: freePorts(b, 1)}
+	restored := &largeCluster{cluster: newCluster(b, 1), app: c.app, ports: freeport.Ports(b, 1)}
 	m := restored.members[0]
 	writeFile(b, m.config, []byte(m.yaml()))
 	began = time.Now()

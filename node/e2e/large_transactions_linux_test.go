@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 )
 
 var transactionalIDs = flag.Int("e2e.ids", 3_000_000, "the number of ids in BenchmarkTransactionalIDs")
@@ -25,7 +27,7 @@ func startLargeKafka(b *testing.B) (*largeLogs, kgo.Opt) {
 	c := &largeLogs{cluster: newCluster(b, 3)}
 	b.Setenv("RIVVEN_LOGS_TOPICS", "*")
 	var brokers []string
-	for i, port := range freePorts(b, 3) {
+	for i, port := range freeport.Ports(b, 3) {
 		brokers = append(brokers, fmt.Sprint("127.0.0.1:", port))
 		c.members[i].app = true
 		c.members[i].environment = []string{"RIVVEN_KAFKA_BIND_ADDRESS=" + brokers[i]}

@@ -19,6 +19,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 )
 
 const logBackupsPage = "operate/log-backups.md"
@@ -39,7 +41,7 @@ func TestLogsComeBack(t *testing.T) {
 	o := &savedOrders{savedBank: &savedBank{example: newExampleOf(t, mustBuild(t, "node/e2e/internal/orders"))}}
 	o.to = "s3://backups/shop?region=us-east-1&endpoint=" + startStore(o.cluster, &o.down, &o.archived)
 	public := strings.TrimSpace(o.offline("backup", "keygen", "backup.key"))
-	for i, port := range freePorts(t, 3) {
+	for i, port := range freeport.Ports(t, 3) {
 		o.brokers = append(o.brokers, fmt.Sprint("127.0.0.1:", port))
 		o.members[i].environment = []string{"RIVVEN_BACKUP_TO=" + o.to, "RIVVEN_BACKUP_EVERY=3s", "RIVVEN_BACKUP_ENCRYPT_TO=" + public, "RIVVEN_KAFKA_BIND_ADDRESS=" + o.brokers[i]}
 		o.run(o.members[i])

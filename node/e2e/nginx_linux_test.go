@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
@@ -80,7 +81,7 @@ func TestAServiceBehindNginx(t *testing.T) {
 	}
 	inNamespace(t, func(n *network) {
 		s := &tillService{cluster: n.cluster, tillApp: newTillApp[secondSale](true), pace: 500 * time.Millisecond}
-		proxy := &member{c: n.cluster, admin: freePorts(t, 1)[0], config: filepath.Join(s.dir, "nginx.conf"), log: &output{}}
+		proxy := &member{c: n.cluster, admin: freeport.Ports(t, 1)[0], config: filepath.Join(s.dir, "nginx.conf"), log: &output{}}
 		roots := x509.NewCertPool()
 		roots.AppendCertsFromPEM(s.ca.CertificatePEM())
 		s.nodes = ringactor.Via(s.connect(client.Config{Token: "web-s3cret", TLS: &tls.Config{RootCAs: roots}, AddHeaders: s.countAttempt}, proxy))

@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"testing"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 )
 
 // buildOutside builds programs of the repository in a module of their own, and returns the directory of the binaries.
@@ -181,7 +183,7 @@ func counterOutlivesItsMachines(t *testing.T, counter string) {
 
 	for _, m := range c.members {
 		m.kill()
-		m.main = freePorts(t, 1)[0]
+		m.main = freeport.Ports(t, 1)[0]
 		m.runPart(counter)
 		counts(m)
 	}

@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 )
 
 // A kafkaArchive has one topic and one group. The topic's first batch is deleted, and each batch has another codec.
@@ -103,7 +105,7 @@ type recordedKafka struct {
 
 func newRecordedKafka(t *testing.T) (recordedKafka, *member) {
 	c, m := newRecordedCluster(t)
-	k := recordedKafka{c, fmt.Sprint("127.0.0.1:", freePorts(t, 1)[0])}
+	k := recordedKafka{c, freeport.Address(t)}
 	c.flags = []string{"-partitions", "1"}
 	m.moreYAML = fmt.Sprintf("  kafka:\n    bind_address: %q\n  logs:\n    dir: records\n    topics: %s\n", k.address, recordedKafkaTopic)
 	return k, m

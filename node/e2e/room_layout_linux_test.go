@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 	"github.com/hupe1980/rivven-cluster/node/client"
 )
 
@@ -19,7 +20,7 @@ func withFilledDisks(t *testing.T, nodes, zones, partitions int, percent int64, 
 	prepare := func(c *appCluster) {
 		for id := 4; id <= nodes; id++ {
 			c.add(id).app = true
-			c.ports = append(c.ports, freePorts(t, 1)...)
+			c.ports = append(c.ports, freeport.Ports(t, 1)...)
 		}
 		for _, m := range c.members {
 			m.environment = append(m.environment, "RIVVEN_PARTITIONING_REPLACEMENT_DELAY_MS=15000", fmt.Sprint("RIVVEN_ZONE=zone", m.id%zones))

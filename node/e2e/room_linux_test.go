@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 	"github.com/hupe1980/rivven-cluster/node/client"
 )
 
@@ -17,7 +18,7 @@ func TestOperatorSeesThatMovesLackRoom(t *testing.T) {
 	const size = 64 << 20
 	prepare := func(c *appCluster) {
 		c.add(4).app = true
-		c.ports = append(c.ports, freePorts(t, 1)...)
+		c.ports = append(c.ports, freeport.Ports(t, 1)...)
 		for _, m := range c.members {
 			m.environment = append(m.environment, "RIVVEN_PARTITIONING_REPLACEMENT_DELAY_MS=15000")
 			c.mountDisk(logsOf(m), size>>20)
@@ -58,7 +59,7 @@ func TestOperatorSeesThatMovesLackRoom(t *testing.T) {
 		o.run(o.members[3])
 		small := o.add(5)
 		small.app = true
-		o.ports = append(o.ports, freePorts(t, 1)...)
+		o.ports = append(o.ports, freeport.Ports(t, 1)...)
 		o.mountDisk(logsOf(small), 20)
 		o.run(small)
 		o.wait(o.members[0], 5)

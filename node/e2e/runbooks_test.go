@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 )
 
 // runbookShell precedes the commands of the runbooks. Its functions replace systemd, which runs node 1 there.
@@ -61,7 +63,7 @@ func TestRunbooks(t *testing.T) {
 		t.Skip("bash is missing")
 	}
 	traces := newCollector(t)
-	kafkaPorts := freePorts(t, len(c.members))
+	kafkaPorts := freeport.Ports(t, len(c.members))
 	for i, m := range c.members {
 		m.environment = append(m.environment, fmt.Sprint("RIVVEN_KAFKA_BIND_ADDRESS=127.0.0.1:", kafkaPorts[i]), "RIVVEN_LOGS_TOPICS=logs-*")
 		m.environment = append(m.environment, "OTEL_EXPORTER_OTLP_ENDPOINT="+traces.URL, "OTEL_BSP_SCHEDULE_DELAY=100",

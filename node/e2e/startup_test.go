@@ -13,6 +13,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 )
 
 // startGap lies between the starts of two nodes. It is longer than the time limit of a request for a topic.
@@ -75,7 +77,7 @@ func TestExamplesStartApart(t *testing.T) {
 					}
 					return pages
 				}()
-				c := &startingCluster{cluster: newCluster(t, 3), program: p, path: path, ports: freePorts(t, 3)}
+				c := &startingCluster{cluster: newCluster(t, 3), program: p, path: path, ports: freeport.Ports(t, 3)}
 				c.startApart(orders[i%len(orders)])
 			})
 		})

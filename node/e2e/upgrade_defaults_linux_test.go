@@ -23,6 +23,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 	"github.com/hupe1980/rivven-cluster/node/client"
 )
 
@@ -122,7 +123,7 @@ func (u *oldDefaults) startWithTokens() {
 	}
 	public := u.offline("backup", "keygen", u.key)
 	u.enableLogs()
-	for i, port := range freePorts(u.t, 3) {
+	for i, port := range freeport.Ports(u.t, 3) {
 		u.brokers = append(u.brokers, fmt.Sprint("127.0.0.1:", port))
 		u.members[i].environment = append(u.members[i].environment,
 			"RIVVEN_KAFKA_BIND_ADDRESS="+u.brokers[i], "RIVVEN_LOGS_TOPICS=orders*", "RIVVEN_ADMIN_TOKEN_FILE="+u.tokenFile,

@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 )
 
 // brokerProperties differ from Kafka's defaults where a single broker needs that, where the manual names another
@@ -58,14 +60,11 @@ func kafkaLibs(t testing.TB) string {
 
 // startKafka returns the address of a real broker.
 func startKafka(t *testing.T) string {
-	libs := kafkaLibs(t)
-	for range 3 { // another process can take a free port while Java starts
-		if b := launchKafka(t, libs, freeBrokerAddress(t), ""); b.isRunning() {
-			return b.address
-		}
+	b := launchKafka(t, kafkaLibs(t), freeport.Address(t), "")
+	if !b.isRunning() {
+		t.Fatal("Kafka doesn't start")
 	}
-	t.Fatal("Kafka doesn't start")
-	return ""
+	return b.address
 }
 
 // A realBroker is one process of Kafka.
@@ -79,7 +78,7 @@ type realBroker struct {
 
 // launchKafka starts a broker whose controller has an address. more has properties that replace those of brokerProperties.
 func launchKafka(t testing.TB, libs, controller, more string) realBroker {
-	address, dir := freeBrokerAddress(t), t.TempDir()
+	address, dir := freeport.Address(t), t.TempDir()
 	file := filepath.Join(dir, "server.properties")
 	properties := fmt.Sprintf(brokerProperties+more, address, controller, filepath.ToSlash(dir)+"/logs")
 	must(t, os.WriteFile(file, []byte(properties), 0o600))
@@ -109,13 +108,6 @@ func (b realBroker) isRunning() bool {
 		return err == nil || b.ended.Err() != nil
 	})
 	return err == nil
-}
-
-func freeBrokerAddress(t testing.TB) string {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	defer listener.Close()
-	return listener.Addr().String()
 }
 
 func offeredVersions(address string) (map[kmsg.Key]versionRange, error) {

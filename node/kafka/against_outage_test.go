@@ -10,13 +10,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 )
 
 // With one of three nodes down, "kafka-topics --under-min-isr-partitions" must find the same partitions as on Kafka.
 func TestAgainstKafkaWithANodeDown(t *testing.T) {
 	await.Long(t)
 	const quickFailover = "broker.session.timeout.ms=9000\n"
-	libs, controller := kafkaLibs(t), freeBrokerAddress(t)
+	libs, controller := kafkaLibs(t), freeport.Address(t)
 	brokers := []realBroker{launchKafka(t, libs, controller, quickFailover)}
 	for id := 2; id <= 3; id++ {
 		brokers = append(brokers, launchKafka(t, libs, controller, fmt.Sprint(quickFailover, "process.roles=broker\nlisteners=SASL_PLAINTEXT://%[1]s\nnode.id=", id)))

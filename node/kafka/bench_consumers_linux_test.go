@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 	"github.com/hupe1980/rivven-cluster/node"
 )
 
@@ -29,7 +30,7 @@ func processorTimeOf(b *testing.B, pid int) time.Duration {
 // processor time of each. Ours includes the client. A join is followed by its leave. Run it with -benchtime=1x.
 func BenchmarkConsumerProtocol(b *testing.B) {
 	const partitions, heartbeats, joins = 200, 5000, 200
-	broker := launchKafka(b, kafkaLibs(b), freeBrokerAddress(b), "group.consumer.assignment.interval.ms=1000\n") // its default
+	broker := launchKafka(b, kafkaLibs(b), freeport.Address(b), "group.consumer.assignment.interval.ms=1000\n") // its default
 	if !broker.isRunning() {
 		b.Fatal("Kafka doesn't start")
 	}

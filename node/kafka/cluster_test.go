@@ -19,6 +19,7 @@ import (
 	"go.uber.org/zap/zaptest"
 
 	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/node/kafka"
@@ -56,12 +57,13 @@ func newCluster(t testing.TB, count int, configure func(cfg *node.Config), optio
 	c := &cluster{t: t, ctx: ctx, ca: ca, options: options, nodes: make([]*node.Node, count)}
 	var peers []string
 	for range count {
-		peers = append(peers, freeUDPAddress(t))
+		peers = append(peers, freeport.Address(t))
 	}
 	for i, address := range peers {
 		cfg := node.Config{
 			ID: uint64(i + 1), NodeName: fmt.Sprint("node", i+1), Bind: address, Peers: peers, DataDir: t.TempDir(),
-			Gossip: config.Gossip{BindPort: config.AnyPort}, Admin: config.Admin{Bind: "127.0.0.1:0"}, Kafka: config.Kafka{Bind: "127.0.0.1:0"},
+			Gossip: config.Gossip{BindPort: config.AnyPort}, Admin: config.Admin{Bind: "127.0.0.1:0"},
+			Kafka: config.Kafka{Bind: freeport.Address(t)},
 		}
 		c.certify(cfg)
 		if configure != nil {
@@ -214,13 +216,6 @@ func wantCode(t testing.TB, what string, got int16, want *kerr.Error) {
 	if kerr.TypedErrorForCode(got) != want {
 		t.Errorf("%s: got %v, want %v", what, kerr.ErrorForCode(got), want)
 	}
-}
-
-func freeUDPAddress(t testing.TB) string {
-	socket, err := net.ListenPacket("udp", "127.0.0.1:0")
-	must(t, err)
-	defer socket.Close()
-	return socket.LocalAddr().String()
 }
 
 func must(t testing.TB, err error) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/kafka"
 )
@@ -20,10 +21,7 @@ func TestEachListenerNamesItsOwnBrokers(t *testing.T) {
 		if cfg.ID == 3 {
 			return
 		}
-		free, err := net.Listen("tcp", "127.0.0.1:0")
-		must(t, err)
-		defer free.Close()
-		cfg.Kafka.SecondBind, cfg.Kafka.SecondAdvertise = free.Addr().String(), fmt.Sprintf("node%d.test:9092", cfg.ID)
+		cfg.Kafka.SecondBind, cfg.Kafka.SecondAdvertise = freeport.Address(t), fmt.Sprintf("node%d.test:9092", cfg.ID)
 	})
 	socket, err := net.Dial("tcp", c.configs[0].Kafka.SecondBind)
 	must(t, err)

@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"fmt"
 	"io"
-	"net"
 	"strings"
 	"testing"
 	"time"
@@ -21,6 +20,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 	"github.com/hupe1980/rivven-cluster/node/swimnode"
 	"github.com/hupe1980/rivven-cluster/remote"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
@@ -75,12 +75,7 @@ func certificate(t *testing.T, left, leftOfCA time.Duration) certs.Source {
 // alone configures a real node on loopback that has no peers.
 func alone(t *testing.T, tls certs.Source) Config {
 	t.Helper()
-	socket, err := net.ListenPacket("udp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = socket.Close() }()
-	return Config{Address: socket.LocalAddr().String(), TLS: tls, DataDir: t.TempDir(), Group: "sum", Machine: func() consensus.Machine { return &counter{} }}
+	return Config{Address: freeport.Address(t), TLS: tls, DataDir: t.TempDir(), Group: "sum", Machine: func() consensus.Machine { return &counter{} }}
 }
 
 type stoppable interface{ Shutdown(context.Context) error }

@@ -5,8 +5,6 @@ package racetest
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"os"
 	"path/filepath"
 	"testing"
@@ -15,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
@@ -25,7 +24,10 @@ import (
 func startNodes(ctx context.Context, t *testing.T, count int) (nodes []*node.Node) {
 	ca, err := certs.NewCA("rivven", time.Now(), time.Hour)
 	must(t, err)
-	peers := freeAddresses(t, count)
+	var peers []string
+	for range count {
+		peers = append(peers, freeport.Address(t))
+	}
 	logs := node.WithKinds(topiclog.Topics("*", topiclog.Files("events")))
 	for i, address := range peers {
 		cfg := node.Config{
@@ -46,21 +48,6 @@ func startNodes(ctx context.Context, t *testing.T, count int) (nodes []*node.Nod
 		must(t, n.WaitReady(ctx))
 	}
 	return nodes
-}
-
-// freeAddresses stays below the range from which the system chooses ports, so that no other socket is given one meanwhile.
-func freeAddresses(t *testing.T, count int) (addresses []string) {
-	for port := 20_000 + rand.N(11_000); len(addresses) < count; port++ {
-		address := fmt.Sprint("127.0.0.1:", port)
-		socket, err := net.ListenPacket("udp", address)
-		if err == nil {
-			must(t, socket.Close())
-			addresses = append(addresses, address)
-		} else if port >= 32_000 {
-			t.Fatal(err)
-		}
-	}
-	return addresses
 }
 
 func certify(t *testing.T, ca *certs.CA, cfg node.Config) {
