@@ -105,8 +105,10 @@ func (w *kvWriter) run(ctx context.Context, members []*member) {
 
 func TestExampleKV(t *testing.T) {
 	t.Parallel()
-	if lines := strings.Count(textOf(t, filepath.Join(repositoryRoot(t), "node/examples/kv/main.go")), "\n"); lines > 120 {
-		t.Errorf("the example has %d lines, want at most 120", lines)
+	dir := filepath.Join(repositoryRoot(t), "node/examples/kv")
+	source := textOf(t, filepath.Join(dir, "main.go")) + textOf(t, filepath.Join(dir, "routes.go"))
+	if lines := strings.Count(source, "\n"); lines > 170 {
+		t.Errorf("a node of the example has %d lines, want at most 170", lines)
 	}
 	kv, c := mustBuild(t, "node/examples/kv"), newCluster(t, 3)
 	for _, m := range c.members {

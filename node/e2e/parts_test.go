@@ -7,6 +7,7 @@ import (
 	"debug/buildinfo"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -21,7 +22,9 @@ func buildOutside(t *testing.T, programs ...string) string {
 	t.Helper()
 	root, dir := repositoryRoot(t), t.TempDir()
 	for _, program := range programs {
-		writeFile(t, filepath.Join(dir, filepath.Base(program), "main.go"), []byte(textOf(t, filepath.Join(root, program, "main.go"))))
+		if err := os.CopyFS(filepath.Join(dir, filepath.Base(program)), os.DirFS(filepath.Join(root, program))); err != nil {
+			t.Fatal(err)
+		}
 	}
 	writeFile(t, filepath.Join(dir, "go.mod"), fmt.Appendf(nil, "module app\ngo 1.27.0\nrequire %s v0.0.0\nreplace %[1]s => %q\n", modulePath, root))
 	writeFile(t, filepath.Join(dir, "go.sum"), []byte(textOf(t, filepath.Join(root, "go.sum"))))

@@ -20,56 +20,57 @@ import (
 
 const readmeTimeout = 15 * time.Minute
 
-// readmeShell precedes the commands of a page. It replaces some of them: a development cluster
-// keeps its data outside the repository and is stopped as with Ctrl-C once it is ready, the demo
-// runs until the next cluster starts, Kafka's brokers run until the end, the tests of this repository are skipped,
+// readmeShell precedes the commands of a page. It replaces some of them: a development cluster runs in the
+// background until the next one starts, which stops it as with Ctrl-C; the tests of this repository are skipped;
 // and a new module takes its dependencies from the disk if they are there.
 // Once such a module has found all its imports, it joins a workspace with this repository,
 // because Go would compile our packages again for the version that it requires.
 const readmeShell = `set -eE -o pipefail
 trap 'echo "this command failed: $BASH_COMMAND" >&2' ERR
 trap 'kill -- $(jobs -p) ${dev:+-$dev} 2>/dev/null || true; wait' EXIT
-tree=$PWD dev=
-await_lines() { # a log, and what awk must find in it
-	until awk "$2 { found = 1 } END { exit !found }" "$1"; do kill -0 "$dev"; sleep 0.1; done
+tree=$PWD dev= dev_log=$TMPDIR/dev.log
+await_lines() { # what awk must find in the log of dev
+	until awk "$1 { found = 1 } END { exit !found }" "$dev_log"; do kill -0 "$dev"; sleep 0.1; done
 }
-interrupt() { # the log of dev
+start_dev() { # what it must show before it is stopped, and the arguments of go
+	stop_dev
+	dev_shows=$1
+	: > "$dev_log"
+	set -m # a process group of its own, as terminals make one
+	command go "${@:2}" > "$dev_log" &
+	dev=$!
+	set +m
+}
+stop_dev() {
+	[ -n "$dev" ] || return 0
+	await_lines "$dev_shows"
 	kill -INT -- "-$dev"
 	wait "$dev" || [ $? = 1 ] # as go run ends whenever it is interrupted
 	dev=
-	cat "$1"
-}
-end_demo() { # it must have gone on with another leader
-	await_lines "$TMPDIR/demo.log" '/leader 2/ { led = 1 } led && /leader [13] .* order/'
-	interrupt "$TMPDIR/demo.log"
+	cat "$dev_log"
 }
 go() {
 	case "$*" in
-	"build "*/feeds)
-		[ -z "$dev" ] || end_demo
-		command go "$@"
-		;;
 	"test ./...") ;;
 	"run "*" dev kill "*) command go "$@" ;;
-	"run "*" dev --demo"*)
-		set -m
-		command go "$@" > "$TMPDIR/demo.log" &
-		dev=$!
-		set +m
-		touch "$TMPDIR/demo.log"
-		await_lines "$TMPDIR/demo.log" '/leader 2  in sync .1 2 3.  order/'
+	"run "*"/events dev "*)
+		start_dev '/leader 2/ { led = 1 } led && /leader [13] .* order/' "$@"
+		await_lines '/leader 2  in sync .1 2 3.  order/'
 		;;
-	"run "*" dev"*)
-		[ -z "$dev" ] || end_demo
-		local data=$TMPDIR/${2##*/} place
-		case "$*" in *--ephemeral*) ;; *) place=$data ;; esac
+	"run "*"/feeds dev "*)
+		start_dev '/node 1: TEA costs .* 2:false/' "$@"
+		await_lines '/node 1: TEA costs .*1:true 2:true 3:true/'
+		;;
+	"run "*"/kv dev")
+		start_dev 1 "$@"
+		for port in 7101 7102; do
+			until curl -fs "127.0.0.1:$port/members"; do kill -0 "$dev"; sleep 0.1; done
+		done
+		;;
+	"run "*" dev "*)
 		command go run "$2" version # links it once for both commands
-		set -m # a process group of its own, as terminals make one
-		command go run "$2" dev "${@:4}" ${place:+--data-dir "$place"} > "$data.log" &
-		dev=$!
-		set +m
+		start_dev 1 "$@"
 		command go run "$2" wait --nodes 3 --timeout 5m
-		case "$*" in *--kafka*) ;; *) interrupt "$data.log" ;; esac
 		;;
 	"mod init "*)
 		command go "$@"
@@ -139,7 +140,7 @@ func TestReadme(t *testing.T) {
 	if !regexp.MustCompile(`(?m)^order \d+ from node \d\ntea$`).MatchString(out) || strings.Count(out, "\ntea\n") != 1 {
 		t.Error("consume didn't print the demo's orders, and then the tea once")
 	}
-	if !regexp.MustCompile(`TEA costs \d+ members map.1:true 2:true 3:true`).MatchString(out) {
+	if !regexp.MustCompile(`TEA costs \d+, members map.1:true 2:true 3:true`).MatchString(out) {
 		t.Error("the feeds have shown no price beside all members")
 	}
 	if !strings.Contains(out, "stored\ngreen\n") {

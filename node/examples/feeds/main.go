@@ -1,22 +1,19 @@
-// Feeds is a protoactor app that spawns a node as a child. One actor for each partition publishes the prices of its
-// symbols, and a board on every node shows them beside the members.
+// Feeds is a protoactor app in which one actor for each partition publishes the prices of its symbols. A board on every
+// node shows them beside the members. It has the commands of a node, so "feeds dev" runs three of them.
+// "feeds supervise" runs one node as a child of the app's own supervisor instead.
 package main
 
 import (
 	"context"
-	"flag"
 	"fmt"
-	"log"
 	"os"
-	"os/signal"
-	"syscall"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/asynkron/protoactor-go/scheduler"
 
 	"github.com/hupe1980/rivven-cluster/actors/membership"
-	"github.com/hupe1980/rivven-cluster/node"
+	"github.com/hupe1980/rivven-cluster/node/cli"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
@@ -74,65 +71,29 @@ func (b *board) Receive(ctx actor.Context) {
 	}
 }
 
-func printTea(q *Quote, members membership.View) {
-	up := map[uint64]bool{}
-	for id, m := range members {
-		up[id] = m.Up()
-	}
-	if q.Symbol == "TEA" {
-		fmt.Println("TEA costs", q.Cents, "members", up)
-	}
-}
-
-// app supervises the node and the board. It spawns the node again if that fails.
-type app struct {
-	nodeProps *actor.Props
-	nodePID   *actor.PID
-	board     *actor.PID
-	ending    bool
-	end       func()
-}
-
-func (a *app) Receive(ctx actor.Context) {
-	switch m := ctx.Message().(type) {
-	case *actor.Started, tick:
-		a.nodePID = ctx.Spawn(a.nodeProps)
-	case *node.Node:
-		if a.board == nil { // only now, because the first node sets the system's address
-			a.board = ctx.Spawn(boardProps(printTea))
+// printTea returns a function that prints what the board of a node shows for one symbol.
+func printTea(node uint64) func(*Quote, membership.View) {
+	return func(q *Quote, members membership.View) {
+		up := map[uint64]bool{}
+		for id, m := range members {
+			up[id] = m.Up()
 		}
-	case *node.Drain:
-		a.ending = true
-		ctx.Forward(a.nodePID)
-		ctx.Watch(a.nodePID) // it may have failed just before
-	case *actor.Terminated:
-		if a.ending {
-			a.end()
-		} else if m.Who.Id == a.nodePID.Id {
-			scheduler.NewTimerScheduler(ctx.ActorSystem().Root).SendOnce(time.Second, ctx.Self(), tick{})
+		if q.Symbol == "TEA" {
+			fmt.Printf("node %d: TEA costs %d, members %v\n", node, q.Cents, up)
 		}
 	}
 }
 
 func main() {
-	id := flag.Uint64("id", 1, "1 to 3 for the first nodes on this machine; its certificate is in ID/tls")
-	flag.Parse()
-	cfg := node.Local(*id, 3)
-	cfg.DataDir = fmt.Sprint(*id)
-	system := actor.NewActorSystem()
-	props, err := node.Props(cfg, node.WithKinds(feeds), node.WithStarted(func(n *node.Node) { system.Root.Send(system.NewLocalPID("app"), n) }))
-	if err != nil {
-		log.Fatal(err)
+	if len(os.Args) > 1 && os.Args[1] == "supervise" {
+		supervise(os.Args[2:])
+		return
 	}
-	running, end := context.WithCancel(context.Background())
-	a := &app{nodeProps: props, end: end}
-	pid, err := system.Root.SpawnNamed(actor.PropsFromProducer(func() actor.Actor { return a }), "app")
-	if err != nil {
-		log.Fatal(err)
-	}
-	signals := make(chan os.Signal, 1)
-	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
-	<-signals
-	system.Root.Send(pid, &node.Drain{}) // hands the feeds over, and stops the node
-	<-running.Done()
+	cli.MainWith(cli.App{Kinds: []ringactor.Kind{feeds}, Serve: func(ctx context.Context, n *cli.Node) error {
+		root := n.System().Root
+		pid := root.Spawn(boardProps(printTea(n.Config().ID)))
+		<-ctx.Done()
+		root.Stop(pid)
+		return nil
+	}})
 }

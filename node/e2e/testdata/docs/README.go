@@ -9,6 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/node"
+	"github.com/hupe1980/rivven-cluster/node/cli"
 	"github.com/hupe1980/rivven-cluster/node/raftnode"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
 	"github.com/hupe1980/rivven-cluster/ringactor"
@@ -29,8 +30,7 @@ func _(system *actor.ActorSystem, peers []string, newCounter func() consensus.Ma
 	return err
 }
 
-func _(ctx actor.Context, cfg node.Config, newFeed actor.Producer, order *wrapperspb.StringValue) error {
+func _(ctx actor.Context, newFeed actor.Producer, order *wrapperspb.StringValue) {
 	// insert: feeds := ringactor.PerPartition(
 	// insert: ctx.Send(feeds.PID(
-	return err
 }
