@@ -210,7 +210,7 @@ var (
 		Cause: "activities_waiting", ExitCode: 38,
 		Summary: "activities have waited a long time for their limit",
 		Detail:  "An activity has been due for five minutes.",
-		Link:    "actors/messages.md#limits",
+		Link:    "actors/messages.md#when-queues-are-full",
 		List:    &List{Title: "Activities", View: "pending", Place: "activities"},
 		Alert: &Alert{
 			Name: "RivvenActivitiesWaiting", For: 10 * time.Minute,
@@ -221,7 +221,7 @@ var (
 		Cause: "queues_full", ExitCode: 39,
 		Summary: "messages and activities take much of a node's budget",
 		Detail:  "Requests are refused, or work waits for room.",
-		Link:    "actors/messages.md#limits",
+		Link:    "actors/messages.md#when-queues-are-full",
 		List:    &List{Title: "Pending work", View: "pending"},
 		Alert: &Alert{
 			Name: "RivvenQueuesFull", For: 2 * time.Minute,
