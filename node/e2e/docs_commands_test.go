@@ -26,11 +26,10 @@ var blocksNotRun = []struct{ page, text, reason string }{
 	{"operate/deployment.md", "kubectl scale", "needs Kubernetes; operate/nodes.md has the same drain and removal"},
 	{logBackupsPage, "topics update", "needs an app with logs; TestLogsComeBack runs it"},
 	{logBackupsPage, "backup verify", "needs an app with logs; TestLogsComeBack runs it"},
-	{logBackupsPage, "backup.key --config node1.yaml", "needs an app with logs; TestLogsComeBack runs it"},
-	{logBackupsPage, "topics elect", "needs an app with logs; TestLogsComeBack runs it"},
-	{logBackupsPage, "--without-logs", "needs an app with logs; TestLogsComeBack runs it"},
-	{logBackupsPage, "--only-logs orders --config", "needs an app with logs; TestLogsComeBack runs it"},
-	{logBackupsPage, "topics create", "needs an app with logs; TestLogsComeBack runs it"},
+	{restorePage, "topics elect", "needs an app with logs; TestLogsComeBack runs it"},
+	{backupRulesPage, "--without-logs", "needs an app with logs; TestLogsComeBack runs it"},
+	{restorePage, "--only-logs orders --config", "needs an app with logs; TestLogsComeBack runs it"},
+	{restorePage, "topics create", "needs an app with logs; TestLogsComeBack runs it"},
 	{logTransactionsPage, "transactions list", "needs transactions; TestOperatorLooksAfterTheLedger runs it"},
 	{logTransactionsPage, "transactions abort", "needs transactions; TestOperatorLooksAfterTheLedger runs it"},
 	{logTransactionsPage, "transactions lost", "needs transactions; TestOperatorLooksAfterTheLedger runs it"},
@@ -336,7 +335,7 @@ start 4 5
 @ operate/recovery.md wait --timeout
 
 rivven-node kinds call cart eu-1 Set '"a mistake"'
-@ operate/backup.md backup extract
+@ operate/restore.md backup extract
 intact
 
 rivven-node backup save cluster.backup --unencrypted
@@ -353,14 +352,14 @@ intact
 
 crash 1 2 3 4 5
 reset 1
-@ operate/backup.md backup restore s3
+@ operate/restore.md backup.key --config node1.yaml
 start 1
 rivven-node wait --nodes 1
 intact
 
 crash 1
-@ operate/backup.md backup restore monday
-@ operate/backup.md reset --config node2.yaml
+@ operate/restore.md backup restore monday
+@ operate/restore.md reset --config node2.yaml
 reset 3 4 5
 start 3 4 5
 cp cluster.backup node2.backup

@@ -23,7 +23,11 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 )
 
-const logBackupsPage = "operate/log-backups.md"
+const (
+	logBackupsPage  = "operate/log-backups.md"
+	restorePage     = "operate/restore.md"
+	backupRulesPage = "reference/backup-rules.md"
+)
 
 // savedOrders is the app in internal/orders, with restore points in an S3 store.
 type savedOrders struct {
@@ -50,19 +54,19 @@ func TestLogsComeBack(t *testing.T) {
 	o.wait(first, 3)
 	o.command(first, "topics", "create", "orders", "--partitions", "4", "--set", "log.records=true")
 	o.command(first, "topics", "create", "clicks", "--partitions", "1")
-	o.follow("topics update")
+	o.follow(logBackupsPage, "topics update")
 
 	var point string
 	saved := o.destroyUnderLoad(func() { point = o.awaitWholePoint() })
-	o.follow("backup verify", o.to, point)
+	o.follow(logBackupsPage, "backup verify", o.to, point)
 	if out, err := exec.Command(mustProgram(t), "backup", "restore", o.to, "--identity", filepath.Join(o.dir, "backup.key"), "--config", first.config).CombinedOutput(); err == nil || !strings.Contains(string(out), "use the app's program") {
 		t.Fatalf("the stock program doesn't know the folder, but says: %v\n%s", err, out)
 	}
-	o.follow("backup.key --config node1.yaml", o.to, point)
+	o.follow(restorePage, "backup.key --config node1.yaml", o.to+" --at 2026-12-26T09:00:00Z", point)
 	o.startRestored(saved)
 
 	saved = o.destroyUnderLoad(func() { o.command(first, "backup", "save", "monday.backup", "--compress") })
-	o.follow("--without-logs", "monday.backup", "monday.backup --identity backup.key")
+	o.follow(backupRulesPage, "--without-logs", "monday.backup", "monday.backup --identity backup.key")
 	o.startRestored(saved)
 
 	o.undoDeletion()
@@ -70,9 +74,9 @@ func TestLogsComeBack(t *testing.T) {
 }
 
 // follow runs a block of the manual, with some of its words replaced.
-func (o *savedOrders) follow(text string, replacements ...string) {
+func (o *savedOrders) follow(page, text string, replacements ...string) {
 	o.t.Helper()
-	block := blockWith(o.t.(*testing.T), logBackupsPage, text).text
+	block := blockWith(o.t.(*testing.T), page, text).text
 	block = strings.NewReplacer("s3://backups/shop", o.to, "node1.yaml", o.members[0].config, "node2.yaml", o.members[1].config).Replace(block)
 	for line := range strings.Lines(strings.NewReplacer(replacements...).Replace(block)) {
 		out, err := o.try(o.members[0], strings.Fields(line)[1:]...)
@@ -172,7 +176,7 @@ func (o *savedOrders) startRestored(saved []string) {
 		}
 		return nil
 	})
-	o.follow("topics elect")
+	o.follow(restorePage, "topics elect")
 	o.wait(o.members[0], 3)
 	saved = append(saved, o.placeMany(100)...)
 	defer o.consume(func(error) {})()
@@ -270,8 +274,8 @@ func (o *savedOrders) deleteAndAdopt(point string) {
 	o.awaitPoint(first)
 	o.awaitPoint(first)
 	first.stop()
-	o.follow("--only-logs orders --config", o.to+" --at 2026-12-26T09:00:00Z", point)
+	o.follow(restorePage, "--only-logs orders --config", o.to+" --at 2026-12-26T09:00:00Z", point)
 	o.run(first)
 	o.ready(first)
-	o.follow("topics create", "--adopt ID", "--adopt "+deleted.ID)
+	o.follow(restorePage, "topics create", "--adopt ID", "--adopt "+deleted.ID)
 }

@@ -376,7 +376,7 @@ var (
 		Cause: "unknown_topic_data", ExitCode: 55, Impact: Advisory,
 		Summary: "a node stores topic data that isn't assigned to it",
 		Detail:  "The data is kept.",
-		Link:    "operate/backup.md#tracked-topics",
+		Link:    "reference/backup-rules.md#topics-after-a-restore",
 	})
 	TopicOffline = declare(Type{
 		Cause: "topic_offline", ExitCode: 56,
@@ -510,7 +510,7 @@ var (
 	TopicRetentionOff = declare(Type{
 		Cause: "topic_retention_off", ExitCode: 70, Impact: Advisory,
 		Summary: "a restore has turned off the retention of a log",
-		Link:    "operate/backup.md#tracked-topics",
+		Link:    "reference/backup-rules.md#topics-after-a-restore",
 		Alert: &Alert{
 			Name: "RivvenTopicRetentionOff", For: 30 * time.Minute,
 			Description: "The log grows until you set its limits again.",
@@ -537,7 +537,7 @@ var (
 	KafkaGroupStopped = declare(Type{
 		Cause: "kafka_group_stopped", ExitCode: 73, Impact: Advisory, Shared: true,
 		Summary: "a Kafka group waits for a reset after a restore or a loss",
-		Link:    "operate/log-backups.md#consumers-that-stop",
+		Link:    "operate/restore.md#consumers-that-stop",
 		Alert: &Alert{
 			Name: "RivvenKafkaGroupStopped", For: 5 * time.Minute,
 			Description: "The group's consumers get an error instead of events.",
