@@ -18,6 +18,7 @@ const framesPackage = "github.com/hupe1980/rivven-cluster/node/e2e/testdata/docs
 // namedGoBlocks counts the Go blocks with a file name that runTutorial, runPage and checkExcerpts cover.
 var namedGoBlocks = map[string]int{
 	"docs/cluster/README.md":          1,
+	"docs/cluster/per-partition.md":   1,
 	"docs/cluster/raft.md":            1,
 	"docs/cluster/membership.md":      2,
 	"docs/cluster/remote.md":          2,

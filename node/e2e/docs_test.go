@@ -37,7 +37,19 @@ func TestDocs(t *testing.T) {
 }
 
 // standalonePages start their own clusters.
-var standalonePages = []string{"examples.md", "cluster/README.md", "cluster/locks.md", "cluster/logs.md", "cluster/consumers.md", "cluster/transactions.md", "operate/logs.md", "operate/records.md", "operate/kafka.md"}
+var standalonePages = []string{
+	"cluster/README.md",
+	"cluster/consumers.md",
+	"cluster/locks.md",
+	"cluster/logs.md",
+	"cluster/per-partition.md",
+	"cluster/raft.md",
+	"cluster/transactions.md",
+	"examples.md",
+	"operate/kafka.md",
+	"operate/logs.md",
+	"operate/records.md",
+}
 
 // blockHeader returns the command that precedes a block in a script, and prints where it is from.
 func blockHeader(page string, b readmeBlock) string {
@@ -124,10 +136,13 @@ func runTutorial(t *testing.T) {
 	}
 }
 
-// pageScript returns the commands of a standalone page, and what they must print.
+// pageScript returns the commands of a standalone page, and what they must print. It leaves out the fragments of Go,
+// and the excerpts, whose names are paths in the repository.
 func pageScript(t *testing.T, page string) (string, []string) {
 	t.Helper()
-	return tutorialCommands(t, page, func(b readmeBlock) bool { return b.language != "go" || !isFragment(b) })
+	return tutorialCommands(t, page, func(b readmeBlock) bool {
+		return b.language != "go" || !isFragment(b) && !strings.Contains(b.saveAs, "/")
+	})
 }
 
 func runPage(t *testing.T, page string) {

@@ -11,12 +11,15 @@ import (
 	"testing"
 )
 
-const raftPage = "cluster/raft.md"
+const (
+	raftPage      = "cluster/raft.md"
+	raftGroupPage = "operate/raft-group.md"
+)
 
-// followRaftPage runs the block of commands that contains a text, in a directory.
-func (m *member) followRaftPage(t *testing.T, dir, text string) {
+// follow runs the block of commands on a page that contains a text, in a directory.
+func (m *member) follow(t *testing.T, dir, page, text string) {
 	t.Helper()
-	script := strings.ReplaceAll(blockWith(t, raftPage, text).text, "node1:9093", m.address())
+	script := strings.ReplaceAll(blockWith(t, page, text).text, "node1:9093", m.address())
 	tool, err := program()
 	m.c.must(err)
 	cmd := exec.CommandContext(t.Context(), "sh", "-ec", script)
@@ -30,7 +33,7 @@ func (m *member) followRaftPage(t *testing.T, dir, text string) {
 // counterOutlivesItsMajority makes the certificates by the manual, and follows it after two of three nodes are lost.
 func counterOutlivesItsMajority(t *testing.T, counter string) {
 	c, counts, issued := newCluster(t, 3), countChecker(t), t.TempDir()
-	c.members[0].followRaftPage(t, issued, "tls ca create")
+	c.members[0].follow(t, issued, raftPage, "tls ca create")
 	for _, m := range c.members {
 		replace(t, filepath.Join(m.dataDir(), "tls"), filepath.Join(issued, fmt.Sprint("node", m.id), "tls"))
 		m.runPart(counter)
@@ -42,10 +45,10 @@ func counterOutlivesItsMajority(t *testing.T, counter string) {
 	c.members[1].kill()
 	survivor.kill()
 
-	survivor.followRaftPage(t, survivor.dataDir(), "recover plan")
+	survivor.follow(t, survivor.dataDir(), raftGroupPage, "recover plan")
 	survivor.runPart(counter)
 	survivor.awaitLine(`value: *(\d+)`)
-	c.members[1].followRaftPage(t, c.members[1].dataDir(), "recover reset")
+	c.members[1].follow(t, c.members[1].dataDir(), raftGroupPage, "recover reset")
 	c.must(os.RemoveAll(filepath.Join(c.members[2].dataDir(), "data")))
 	for _, m := range c.members[1:] {
 		m.runPart(counter)

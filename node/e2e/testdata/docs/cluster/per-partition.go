@@ -12,15 +12,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/testkit"
 )
 
-type feed struct{ cents int64 }
-
-func (*feed) connect(string, uint64) {}
-
-var symbols []string
+var feeds = ringactor.PerPartition("feed", 12, actor.PropsFromFunc(func(actor.Context) {}))
 
 func poll(context.Context, uint32, uint64) error { return nil }
-
-// insert: var feeds
 
 // insert: var pollers
 
@@ -28,11 +22,6 @@ func init() { validate(feeds, pollers) }
 
 func _(ctx actor.Context) {
 	// insert: ctx.Request(feeds.PID(
-}
-
-func _(n ringactor.Node) {
-	// insert: cents, err :=
-	use(cents, err)
 }
 
 func _(ctx actor.Context) {
