@@ -1,6 +1,7 @@
 // Package rivven is the overview of rivven-cluster, which gives Go apps cluster coordination without a
 // separate service. Raft, SWIM membership and partition assignment run as supervised protoactor-go actors,
-// and talk over QUIC with mutual TLS. Replicated logs, durable actors and workflows are built on top.
+// and talk over QUIC with mutual TLS. Replicated logs with transactions, a server for Kafka's clients, durable actors
+// and workflows are built on top.
 //
 // This package has no API of its own. To run a node, use one of these:
 //   - [github.com/hupe1980/rivven-cluster/node] starts a node in your actor system.
