@@ -106,5 +106,6 @@
 // [Reconfigure], [Replica], [DrainAttempts], [KindTags], [TopicTags], [Kind.IsForTopics], [WireTypes]
 // and the tags. The admin API and the
 // commands use [Inspect], [InspectedKind], [InspectLimits], [InspectSaved], [InspectProgram],
-// [HandlerForOperators], [HandlerForServices] and [DefaultHistory]. Package workflow uses [AsWorkflow].
+// [HandlerForOperators], [HandlerForServices] and [DefaultHistory]. Package workflow uses [AsWorkflow],
+// and the groups of Kafka's clients use [EncodedHandler].
 package ringactor

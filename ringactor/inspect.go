@@ -7,6 +7,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/internal/backups/logcopy"
+	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/gateway"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/kindadmin"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/settings"
@@ -38,6 +39,12 @@ func AsWorkflow(w settings.Workflow) KindOption {
 		}
 		k.settings.Checks = append(slices.Clip(k.settings.Checks), w.Check)
 	}
+}
+
+// EncodedHandler is for the groups of Kafka's clients, and apps don't need it. It replaces the handler of a durable kind
+// by one that decodes and encodes the states itself. That must not change the bytes that it gets or returns.
+func EncodedHandler(handler durable.Handler) KindOption {
+	return func(k *Kind) { k.handler = handler }
 }
 
 // AsConsumer is for package consumer, and apps don't need it. Each node with the kind runs the agent, or refuses to start

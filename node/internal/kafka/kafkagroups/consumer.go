@@ -86,6 +86,9 @@ func (g group) consumerHeartbeat(h *groupspb.ConsumerHeartbeat) *groupspb.Answer
 	case epoch < m.JoinEpoch:
 		// A late copy of the member's join has freed its partitions. It must drop them without another commit.
 		return answerWith(FencedEpoch)
+	case g.isCalm():
+		h := g.index.holdings[m.Seat]
+		return g.answerAssigning(m, h.assigned, h.isWaiting || !g.index.isConsumerGroup)
 	}
 	// With the previous epoch, the client may have lost our answer, and won't repeat a new subscription once we
 	// answer. With a still older epoch the request is late, and must not bring an old subscription back.
@@ -218,10 +221,14 @@ func (g group) removeAll(members []*groupspb.Member) {
 }
 
 func (g group) heartbeatAnswer(m *groupspb.Member) *groupspb.Answer {
-	a := &groupspb.Answer{Generation: m.Epoch, Assigned: g.assignedTo(m), IntervalMs: calmIntervalMs}
-	a.Subscription = proto.CloneOf(subscriptionIn(g.Group, m.Subscription))
 	// In a classic group, each rebalance waits for this member's next heartbeat.
-	if g.awaitsTargets(m) || !IsConsumerGroup(g.Group) {
+	return g.answerAssigning(m, g.assignedTo(m), g.awaitsTargets(m) || !IsConsumerGroup(g.Group))
+}
+
+func (g group) answerAssigning(m *groupspb.Member, assigned []*groupspb.TopicPartitions, hurries bool) *groupspb.Answer {
+	a := &groupspb.Answer{Generation: m.Epoch, Assigned: assigned, IntervalMs: calmIntervalMs}
+	a.Subscription = proto.CloneOf(g.subscription(m.Subscription))
+	if hurries {
 		a.IntervalMs = hurriedIntervalMs
 	}
 	return a

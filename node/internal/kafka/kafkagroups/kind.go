@@ -6,6 +6,8 @@
 // ordinary actor for the whole cluster, the tracker, which tells a group when a member's session is over. A new tracker
 // knows nothing of the past, and gives every member a whole session.
 //
+// The frequent requests leave a group's state as it is, and cost the same in a group of any size (calm.go, cache.go).
+//
 // The offsets of a transaction wait in the ledger until it commits (transactions.go).
 //
 // The package knows nothing of Kafka's encoding of requests, because every node links it to show groups to operators.
@@ -21,6 +23,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/messages/ledger"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkagroups/groupspb"
 	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 )
 
 // These names are a stored format, and so are the names of the offsets.
@@ -111,9 +114,12 @@ func answerWith(c Code) *groupspb.Answer { return &groupspb.Answer{Code: int32(c
 // Kinds returns what a node runs if it serves Kafka's clients. Other nodes can use a [Client] without them.
 func Kinds() []ringactor.Kind { return []ringactor.Kind{groupsKind(), trackerKind()} }
 
-func groupsKind() ringactor.Kind {
+func groupsKind() ringactor.Kind { return groupsKindWith(new(stateCache).handle) }
+
+func groupsKindWith(handler durable.Handler) ringactor.Kind {
 	// Only joins and syncs have request ids, with which they go on waiting.
-	return ringactor.Durable(KindName, handle, ringactor.RequestIDRetention(time.Minute))
+	return ringactor.Durable[*groupspb.Group](KindName, nil, ringactor.EncodedHandler(handler),
+		ringactor.RequestIDRetention(time.Minute))
 }
 
 func trackerKind() ringactor.Kind {
@@ -128,20 +134,21 @@ func trackerKind() ringactor.Kind {
 type group struct {
 	*groupspb.Group
 	turn *ringactor.Turn
+	// index is nil unless the turn is calm (calm.go).
+	index *index
 }
 
-func handle(t *ringactor.Turn, state *groupspb.Group, message proto.Message) (proto.Message, error) {
-	if state.Format > format {
-		return nil, fmt.Errorf("the group has the format %d, but this version knows only %d: upgrade the node", state.Format, format)
+// callerOf returns nil for a message that has no caller.
+func callerOf(message proto.Message) *groupspb.Caller {
+	if m, ok := message.(interface{ GetCaller() *groupspb.Caller }); ok {
+		return m.GetCaller()
 	}
-	return group{state, t}.dispatch(message)
+	return nil
 }
 
 func (g group) dispatch(message proto.Message) (proto.Message, error) {
-	if m, ok := message.(interface{ GetCaller() *groupspb.Caller }); ok {
-		g.enterCluster(m.GetCaller().GetCluster())
-		g.crossLoss(m.GetCaller())
-	}
+	g.enterCluster(callerOf(message).GetCluster())
+	g.crossLoss(callerOf(message))
 	switch m := message.(type) {
 	case *groupspb.Join:
 		return g.join(m), nil

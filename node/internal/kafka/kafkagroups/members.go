@@ -10,6 +10,9 @@ import (
 )
 
 func (g group) member(id string) *groupspb.Member {
+	if g.isCalm() {
+		return g.index.byID[id]
+	}
 	if i := slices.IndexFunc(g.Members, func(m *groupspb.Member) bool { return m.Id == id }); i >= 0 {
 		return g.Members[i]
 	}
@@ -18,6 +21,9 @@ func (g group) member(id string) *groupspb.Member {
 
 // staticMember returns the static member that has an instance, or nil.
 func (g group) staticMember(instance string) *groupspb.Member {
+	if g.isCalm() {
+		return g.index.byInstance[instance]
+	}
 	if i := slices.IndexFunc(g.Members, func(m *groupspb.Member) bool { return m.Instance == instance }); i >= 0 && instance != "" {
 		return g.Members[i]
 	}

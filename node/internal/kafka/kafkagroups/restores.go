@@ -63,7 +63,7 @@ func readOne(ctx context.Context, logs *topiclog.Client, name string, partition 
 // enterCluster removes the members that a restore has brought back. Their clients may still run, and would go on from
 // positions that the restored logs never reached. Now they have to join again, and read the restored offsets.
 func (g group) enterCluster(cluster string) {
-	if cluster == "" || cluster == g.Cluster || !g.exists() {
+	if !g.isFromAnotherCluster(cluster) {
 		return
 	}
 	if g.Cluster != "" {
@@ -72,14 +72,23 @@ func (g group) enterCluster(cluster string) {
 	g.Cluster = cluster
 }
 
+// isFromAnotherCluster is also true for a group that doesn't know its cluster yet.
+func (g group) isFromAnotherCluster(present string) bool {
+	return present != "" && present != g.Cluster && g.exists()
+}
+
 // crossLoss does the same at the first commit after an accepted loss, unless the group has been empty since.
 //
 // Say that a member has committed 40 and read up to 100, when the log is cut off at 50. The stored offset is still good,
 // but the member reads on from 100, and never sees the new records 50 to 99. Its commit fails, and it begins again at 40.
 func (g group) crossLoss(who *groupspb.Caller) {
-	if who.GetGeneration() >= 0 && who.GetCrossedLoss() > g.KnownLoss {
+	if g.crossesLoss(who) {
 		g.removeAll(slices.Clone(g.Members))
 	}
+}
+
+func (g group) crossesLoss(who *groupspb.Caller) bool {
+	return who.GetGeneration() >= 0 && who.GetCrossedLoss() > g.KnownLoss
 }
 
 // noteArrival is called before a member is added.

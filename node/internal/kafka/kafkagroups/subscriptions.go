@@ -53,6 +53,14 @@ func subscriptionIn(g *groupspb.Group, key uint64) *groupspb.Subscription {
 	return nil
 }
 
+// subscription is like subscriptionIn, but uses the index if there is one.
+func (g group) subscription(key uint64) *groupspb.Subscription {
+	if g.isCalm() {
+		return g.index.subscriptions[key]
+	}
+	return subscriptionIn(g.Group, key)
+}
+
 // NewResolution says that a subscription covers these topics at an index of the metadata. All nodes must list them in the same order.
 func NewResolution(s *groupspb.Subscription, topics []*groupspb.Topic, metadataIndex uint64) *groupspb.Resolution {
 	return &groupspb.Resolution{Subscription: s.Key, Topics: topics, TopicsHash: hashOf(&groupspb.Resolution{Topics: topics}), MetadataIndex: metadataIndex}

@@ -148,6 +148,19 @@ func (g group) tablesByID() map[string]*groupspb.Table {
 	return tables
 }
 
+// tablesByName can have several tables for a name, because a deleted topic keeps its table while somebody holds a
+// partition of it.
+func (g group) tablesByName() map[string][]*groupspb.Table {
+	if g.isCalm() {
+		return g.index.tablesByName
+	}
+	tables := map[string][]*groupspb.Table{}
+	for _, t := range g.Tables {
+		tables[t.Topic] = append(tables[t.Topic], t)
+	}
+	return tables
+}
+
 // grantFreeTargets gives a member those of its targets that nobody holds, and reports whether there were any.
 func (g group) grantFreeTargets(m *groupspb.Member, epoch int32) (hasGained bool) {
 	for t, p := range g.cells() {
@@ -170,10 +183,7 @@ func (g group) checkEpoch(m *groupspb.Member, c *groupspb.Commit) Code {
 	if epoch <= 0 || epoch > m.Epoch {
 		return StaleEpoch
 	}
-	byName := map[string][]*groupspb.Table{} // a deleted topic keeps its table while somebody holds a partition of it
-	for _, t := range g.Tables {
-		byName[t.Topic] = append(byName[t.Topic], t)
-	}
+	byName := g.tablesByName()
 	for _, topic := range c.Topics {
 		tables := byName[topic.Topic]
 		for _, o := range topic.Offsets {

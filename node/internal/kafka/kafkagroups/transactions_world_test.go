@@ -23,7 +23,7 @@ import (
 // request goes to a random node. A read must show the last change that was acknowledged, or one whose outcome is unknown.
 func TestOffsetsOfTransactions(t *testing.T) {
 	testkit.Run(t, testkit.Scenario{
-		Kinds: kafkagroups.Kinds(), For: worldTime, Chaos: testkit.Mixed, Parallel: true,
+		Kinds: kafkagroups.CheckedKinds(), For: worldTime, Chaos: testkit.Mixed, Parallel: true,
 		Configure: func(_ int, cfg *node.Config) { cfg.Logs.Topics = "*" }, // only nodes with logs run the ledger
 		Setup: func(w *testkit.World) {
 			var movers []*offsetMover
@@ -64,7 +64,7 @@ func (m *offsetMover) node(ctx context.Context) *testkit.Node {
 }
 
 func (m *offsetMover) groups(ctx context.Context) *kafkagroups.Client {
-	return kafkagroups.NewClient(m.node(ctx).System())
+	return kafkagroups.NewClient(m.node(ctx).System()).For("team")
 }
 
 func (m *offsetMover) run(ctx context.Context) {

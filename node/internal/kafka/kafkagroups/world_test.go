@@ -28,7 +28,7 @@ func TestGroups(t *testing.T) {
 	chaos := testkit.Mixed
 	chaos.Transfer, chaos.Split = 10*time.Second, 40*time.Second
 	testkit.Run(t, testkit.Scenario{
-		Kinds: kafkagroups.Kinds(), For: worldTime, Chaos: chaos, Parallel: true,
+		Kinds: kafkagroups.CheckedKinds(), For: worldTime, Chaos: chaos, Parallel: true,
 		Setup: func(w *testkit.World) {
 			r := w.Rand("groups")
 			var groups []*groupModel
@@ -82,7 +82,7 @@ func (m *member) client(ctx context.Context) *kafkagroups.Client {
 	for {
 		n := m.w.Node(1 + m.r.IntN(len(m.w.Nodes())))
 		if n.Up() && n.Running() != nil || !m.sleep(ctx, 50*time.Millisecond) {
-			return kafkagroups.NewClient(n.System())
+			return kafkagroups.NewClient(n.System()).For("team")
 		}
 	}
 }

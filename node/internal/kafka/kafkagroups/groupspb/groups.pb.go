@@ -75,7 +75,7 @@ func (Phase) EnumDescriptor() ([]byte, []int) {
 	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{0}
 }
 
-// Group is the state of a key. Each heartbeat decodes it, so all that is large is in items.
+// Group is the state of a key. Each change encodes it as a whole, so all that is large is in items.
 type Group struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The version of the format: 2, or 1 in a group without seats and Mark from an earlier release. It is 0 while the group doesn't exist.
