@@ -71,7 +71,7 @@ func serve(ctx context.Context, system *actor.ActorSystem, cfg raftnode.Config) 
 	}), "owner")
 	if err == nil {
 		server := &http.Server{Addr: cfg.Address, Handler: routes(system, n), ReadTimeout: 10 * time.Second}
-		defer server.Close()
+		defer func() { _ = server.Close() }()
 		failed := make(chan error, 1)
 		go func() { failed <- server.ListenAndServe() }()
 		select {
