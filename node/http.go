@@ -13,13 +13,13 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
 	"github.com/hupe1980/rivven-cluster/internal/web/incoming"
 	"github.com/hupe1980/rivven-cluster/internal/web/loopback"
 	"github.com/hupe1980/rivven-cluster/node/config"
-	"github.com/hupe1980/rivven-cluster/node/internal/access"
-	"github.com/hupe1980/rivven-cluster/node/internal/access/localuser"
 	"github.com/hupe1980/rivven-cluster/node/internal/api/admin"
 	"github.com/hupe1980/rivven-cluster/node/internal/health/events"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkalink"
 	"github.com/hupe1980/rivven-cluster/node/internal/start/devhost"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
 )
@@ -29,6 +29,8 @@ type httpServers struct {
 	server  *admin.Server
 	log     *zap.Logger
 	metrics actors.Metrics
+	// maxConnections is the limit of each listener, or 0 if it has only that of the process.
+	maxConnections int
 }
 
 const httpCloseTimeout = 2 * time.Second
@@ -60,6 +62,9 @@ func (r *root) startHTTPServers(actor.Context) error {
 		return err
 	}
 	r.http = &httpServers{server: server, log: r.log, metrics: n.system.Metrics()}
+	if forKafka := maxKafkaConnections(n.cfg); forKafka > 0 { // a flood at these two ports must not keep its clients out
+		r.http.maxConnections = max(filesystem.ShareDescriptors().Connections-kafkalink.WithLobby(forKafka), 2) / 2
+	}
 	if devhost.Of(n.System()) != nil { // the command dev listens, and passes the requests on
 		r.publish(func(f *nodeState) { f.adminAddress = cfg.Bind })
 	} else if cfg.Bind != config.AdminOff {
@@ -85,7 +90,7 @@ func (d *httpServers) serve(bind string, secure *tls.Config, serve func(net.List
 	if err != nil {
 		return "", err
 	}
-	listener = incoming.LimitConnections(listener, d.metrics)
+	listener = incoming.LimitConnectionsTo(listener, d.maxConnections, d.metrics)
 	address := listener.Addr().String()
 	if secure != nil {
 		listener = tls.NewListener(listener, secure)
@@ -96,29 +101,6 @@ func (d *httpServers) serve(bind string, secure *tls.Config, serve func(net.List
 		}
 	}()
 	return address, nil
-}
-
-// openAccess reads the tokens and opens the audit stream, as far as they are configured and a server needs them.
-func (r *root) openAccess(actor.Context) (err error) {
-	n := r.node
-	cfg, log := n.cfg.Admin, n.system.Log().Named("admin")
-	if cfg.Bind == config.AdminOff && cfg.HealthBind == "" && n.cfg.Kafka.Bind == "" {
-		return nil
-	}
-	if cfg.TokenFile != "" {
-		if r.tokens, err = access.OpenTokens(cfg.TokenFile, log); err != nil {
-			return fmt.Errorf("admin.token_file: %w", err)
-		}
-		r.publish(func(f *nodeState) { f.tokens = r.tokens })
-	} else if localuser.AdmitsEverybody() {
-		log.Warn("this system doesn't tell who is calling, so every user of the machine is an admin: set admin.token_file")
-	}
-	if cfg.AuditFile != "" {
-		if r.audit, err = access.OpenAudit(cfg.AuditFile, log, n.system.Metrics()); err != nil {
-			return fmt.Errorf("admin.audit_file: %w", err)
-		}
-	}
-	return nil
 }
 
 // drainClients lets the admin API and Kafka's server finish their requests, and then calls then on another goroutine.

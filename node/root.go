@@ -40,6 +40,7 @@ type root struct {
 	remote           *remote.Remote
 	certificates     *certs.Source
 	http             *httpServers
+	leaveIssuers     func()           // nil without tokens
 	kafka            kafkalink.Server // nil unless it is configured
 	tokens           *access.Tokens   // nil unless clients need one
 	audit            *access.Audit    // may be nil
@@ -334,6 +335,9 @@ func (r *root) close() {
 	}
 	if r.http != nil {
 		r.http.close()
+	}
+	if r.leaveIssuers != nil {
+		r.leaveIssuers()
 	}
 	r.audit.Flush()
 	if r.remote != nil {

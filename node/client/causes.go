@@ -79,6 +79,7 @@ const (
 	CauseReadersHeldBack    Cause = "readers_held_back"    // 82: a transaction of logs has been open for five minutes
 	CauseTopicMinimumLow    Cause = "topic_minimum_low"    // 83: a minority of a topic's copies can acknowledge writes
 	CauseActorBlocked       Cause = "actor_blocked"        // 84: an ordinary actor doesn't return from a message, or doesn't stop
+	CauseIssuerUnreachable  Cause = "issuer_unreachable"   // 85: a node can't get the keys of an issuer of OAuth tokens
 
 	// End of what is generated.
 )

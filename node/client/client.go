@@ -43,6 +43,9 @@ type Config struct {
 	TLS *tls.Config
 	// Token is the bearer token. It is sent without TLS only to this machine.
 	Token string
+	// TokenSource replaces Token for a token that expires, such as one of an OAuth issuer. It is called for each request,
+	// also concurrently, so it should keep a token until that nears its end.
+	TokenSource func(ctx context.Context) (string, error)
 	// Timeout limits one request to one node. Default 15 s.
 	Timeout time.Duration
 	// AddHeaders, if set, is called for each request. The nodes continue the trace that the header traceparent names. With OpenTelemetry:
@@ -61,7 +64,7 @@ type Client struct {
 // nodes sends requests to the nodes of a cluster.
 type nodes struct {
 	bases     []*url.URL
-	token     string
+	token     func(context.Context) (string, error)
 	timeout   time.Duration
 	headers   func(context.Context, http.Header)
 	http      *http.Client           // for streams: the header of an answer must come in time
@@ -86,7 +89,12 @@ func New(cfg Config) (*Client, error) {
 		DisableCompression:    true, // nodes don't compress
 		ResponseHeaderTimeout: cmp.Or(cfg.Timeout, defaultTimeout),
 	}
-	c := &Client{nodes: nodes{token: cfg.Token, timeout: cmp.Or(cfg.Timeout, defaultTimeout), headers: cfg.AddHeaders, transport: transport}}
+	token := cfg.TokenSource
+	if token == nil {
+		token = func(context.Context) (string, error) { return cfg.Token, nil }
+	}
+	hasToken := cfg.Token != "" || cfg.TokenSource != nil
+	c := &Client{nodes: nodes{token: token, timeout: cmp.Or(cfg.Timeout, defaultTimeout), headers: cfg.AddHeaders, transport: transport}}
 	c.http = &http.Client{
 		Transport:     transport,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -99,7 +107,7 @@ func New(cfg Config) (*Client, error) {
 		switch {
 		case err != nil:
 			faults = append(faults, err)
-		case cfg.Token != "" && base.Scheme == "http" && !loopback.Host(base.Hostname()):
+		case hasToken && base.Scheme == "http" && !loopback.Host(base.Hostname()):
 			faults = append(faults, fmt.Errorf("address %s: the token would travel in the clear: use https", address))
 		default:
 			c.bases = append(c.bases, base)
@@ -111,6 +119,9 @@ func New(cfg Config) (*Client, error) {
 	}
 	if strings.ContainsAny(cfg.Token, "\x00\r\n") {
 		faults = append(faults, errors.New("the token has a line break or a zero byte: want one line of UTF-8"))
+	}
+	if cfg.Token != "" && cfg.TokenSource != nil {
+		faults = append(faults, errors.New("both Token and TokenSource are set: choose one"))
 	}
 	if len(cfg.Addresses) == 0 {
 		faults = append(faults, errors.New("no admin address is given"))
@@ -283,8 +294,12 @@ func (n *nodes) newRequest(ctx context.Context, base *url.URL, r call, body []by
 	if r.body != nil {
 		req.Header.Set("Content-Type", "application/json")
 	}
-	if n.token != "" {
-		req.Header.Set("Authorization", "Bearer "+n.token)
+	token, err := n.token(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("get the token: %w", err)
+	}
+	if token != "" {
+		req.Header.Set("Authorization", "Bearer "+token)
 	}
 	return req, nil
 }

@@ -214,6 +214,14 @@ type Admin struct {
 	// read again when it changes. Default: none. [admin.token_file]
 	TokenFile string
 
+	// OAuthAudiences has the names by which issuers know this cluster. An OAuth token must have one of them in its claim
+	// "aud". The issuers themselves stand in TokenFile. Default: the cluster's name. [admin.oauth_audiences]
+	OAuthAudiences []string
+
+	// OAuthCA is a PEM file with CAs that the node trusts for the HTTPS of issuers, beside those of the system.
+	// Default: none. [admin.oauth_ca]
+	OAuthCA string
+
 	// AuditFile is the file to which the admin API appends who changed what, one JSON object per line; "stderr" selects the
 	// standard error. Default: none. [admin.audit_file]
 	AuditFile string
@@ -231,6 +239,7 @@ func (c Config) Clone() Config {
 	c.LogDefaults = maps.Clone(c.LogDefaults)
 	c.Peers = slices.Clone(c.Peers)
 	c.Gossip.KnownPeers = slices.Clone(c.Gossip.KnownPeers)
+	c.Admin.OAuthAudiences = slices.Clone(c.Admin.OAuthAudiences)
 	c.Backup.EncryptTo = slices.Clone(c.Backup.EncryptTo)
 	return c
 }

@@ -47,6 +47,11 @@ type Kafka struct {
 	// MinTLSVersion is "1.2" or "1.3". With 1.2, clients get only ciphers with forward secrecy and authenticated encryption.
 	// It applies only to Kafka's clients. Default: "1.2", which Java 8 needs. [kafka.tls_min_version]
 	MinTLSVersion string
+
+	// MaxConnections is how many clients may be signed in at this node. Beyond that, the user with the most gives way.
+	// Default: 4,096 for each GiB of memory, up to 65,536. The limit of open files can lower either number.
+	// [kafka.max_connections]
+	MaxConnections int
 }
 
 const maxCreatedPartitions = 1000
@@ -65,6 +70,9 @@ func (c Config) checkKafka(k *checker) {
 	server := c.Kafka
 	if server.CreatePartitions < 0 || server.CreatePartitions > maxCreatedPartitions {
 		k.fault("kafka.create_partitions", "is %d, not between 1 and %d", server.CreatePartitions, maxCreatedPartitions)
+	}
+	if server.MaxConnections < 0 {
+		k.fault("kafka.max_connections", "is %d, want at least 1", server.MaxConnections)
 	}
 	if v := server.CompactDelete; v != "" && v != "clean" && v != "expire" {
 		k.fault("kafka.compact_delete", `is %s, not "clean" or "expire"`, shortQuote(v))

@@ -72,6 +72,16 @@ var settings = []setting{
 	{"admin.bind_address", func(c *Config) any { return &c.Admin.Bind }, "Where the admin API listens (HTTP); \"off\" disables it. Addresses other than loopback require a token_file.", ""},
 	{"admin.health_address", func(c *Config) any { return &c.Admin.HealthBind }, "A second address that serves only /livez, /readyz and /metrics, without TLS.", "\"0.0.0.0:9095\""},
 	{"admin.token_file", func(c *Config) any { return &c.Admin.TokenFile }, "The file with the tokens that requests to the admin API must carry, one per line: ROLE NAME TOKEN. The roles are\nadmin and read-only; \"rivven-node access create\" makes such lines. The file is read again when it changes.", "/etc/rivven/tokens"},
+	{
+		"admin.oauth_audiences", func(c *Config) any { return &c.Admin.OAuthAudiences },
+		"An OAuth token must be meant for one of these audiences. Its issuer and its subject stand in the token_file.\n" +
+			"Default: the cluster's name.",
+		"[\"api://events-prod\"]",
+	},
+	{
+		"admin.oauth_ca", func(c *Config) any { return &c.Admin.OAuthCA },
+		"CAs for the HTTPS of those issuers, beside the system's. Default: none.", "/etc/rivven/company-ca.pem",
+	},
 	{"admin.audit_file", func(c *Config) any { return &c.Admin.AuditFile }, "The file that records who changed what through the admin API, and refused requests, as JSON lines; or \"stderr\".", "/var/log/rivven/audit.jsonl"},
 
 	{"logs.topics", func(c *Config) any { return &c.Logs.Topics }, "The pattern of the topics whose events this node stores. Default: none, but \"*\" if kafka.bind_address\nis set and the program declares no topics itself.", "\"*\""},
@@ -85,6 +95,12 @@ var settings = []setting{
 	{"kafka.tls_cert", func(c *Config) any { return &c.Kafka.Cert }, "A certificate of any CA for Kafka's clients, followed by its intermediates. The file is read again when it changes.\nDefault: the node's certificate.", "/etc/rivven/kafka.pem"},
 	{"kafka.tls_key", func(c *Config) any { return &c.Kafka.Key }, "Its private key.", "/etc/rivven/kafka.key"},
 	{"kafka.tls_min_version", func(c *Config) any { return &c.Kafka.MinTLSVersion }, "The oldest version of TLS that Kafka's clients may use: \"1.2\" or \"1.3\". Default: \"1.2\".", "\"1.3\""},
+	{
+		"kafka.max_connections", func(c *Config) any { return &c.Kafka.MaxConnections },
+		"How many clients may be signed in at this node. Beyond that, the user with the most gives way.\n" +
+			"Default: 4,096 for each GiB of memory, up to 65,536. The limit of open files can lower either number.",
+		"20000",
+	},
 	{"kafka.create_partitions", func(c *Config) any { return &c.Kafka.CreatePartitions }, "If a client asks for a topic that doesn't exist, it is created with so many partitions. Default: it is refused.", "6"},
 	{"kafka.compact_delete", func(c *Config) any { return &c.Kafka.CompactDelete }, "With \"clean\", a new topic with cleanup.policy=compact,delete is compacted and has a retention, as in Kafka.\nWith \"expire\", it has only the retention, and takes records above 1 MiB. Default: \"clean\".", "clean"},
 

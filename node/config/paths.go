@@ -31,6 +31,7 @@ func (c Config) oddPaths() []oddPath {
 		{"tls.cert", c.TLS.Cert},
 		{"tls.key", c.TLS.Key},
 		{"admin.token_file", c.Admin.TokenFile},
+		{"admin.oauth_ca", c.Admin.OAuthCA},
 		{"admin.audit_file", c.Admin.AuditFile},
 		{"kafka.tls_cert", c.Kafka.Cert},
 		{"kafka.tls_key", c.Kafka.Key},

@@ -568,7 +568,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Kafka's clients are near a limit of a node
-          description: At the limit, the node refuses or delays every team's clients.
+          description: At the limit, the node refuses or delays the clients of its largest user.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenkafkanodelimit
 
       - alert: RivvenTokensDiffer
@@ -651,6 +651,15 @@ groups:
           summary: An ordinary actor doesn't return from a message, or doesn't stop
           description: The messages to its keys wait, and are dropped once its mailbox is full.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenordinaryactorblocked
+
+      - alert: RivvenIssuerUnreachable
+        expr: max by (job) (rivven_health_findings{cause="issuer_unreachable"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A node can't get the keys of an issuer of OAuth tokens
+          description: The node refuses tokens with a new key, and accepts those with a key that was withdrawn.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenissuerunreachable
 
       # End of what is generated.
 

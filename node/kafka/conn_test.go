@@ -51,8 +51,18 @@ func testTokens(t testing.TB) *access.Tokens {
 	return tokens
 }
 
+// testSeats is the limit of connections of a serverWithoutNode.
+const testSeats = 24
+
 func serverWithoutNode(tokens *access.Tokens) *server {
-	s := newServer(kafkalink.Host{Node: noNode{}, Listeners: []kafkalink.Listener{{Advertise: "localhost:9092"}}, Tokens: tokens, Log: zap.NewNop(), Metrics: &refusals{Metrics: actors.NoMetrics}})
+	s := newServer(kafkalink.Host{
+		Node:           noNode{},
+		Listeners:      []kafkalink.Listener{{Advertise: "localhost:9092"}},
+		Tokens:         tokens,
+		Log:            zap.NewNop(),
+		Metrics:        &refusals{Metrics: actors.NoMetrics},
+		MaxConnections: testSeats,
+	})
 	s.wire.LetIn()
 	return s
 }
@@ -187,20 +197,6 @@ func TestTimeouts(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestStrangersMakeRoom(t *testing.T) {
-	tokens := testTokens(t)
-	synctest.Test(t, func(t *testing.T) {
-		s := serverWithoutNode(tokens)
-		for range wire.MaxConnections {
-			connect(t, s)
-		}
-		signedIn(t, s)
-		if open := len(s.wire.OpenConns()); open != wire.MaxConnections || !s.hasRefused(meters.TooManyConnections) {
-			t.Errorf("%d connections are open", open)
-		}
-	})
 }
 
 func TestIsolatedNodeSendsClientsAway(t *testing.T) {

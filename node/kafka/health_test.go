@@ -40,6 +40,7 @@ func startTeams(t *testing.T) *teams {
 	lines := []string{c.lines["operator"], c.lines["greedy"]}
 	c.cluster = startCluster(t, func(cfg *node.Config) {
 		cfg.Admin.TokenFile = filepath.Join(t.TempDir(), "tokens")
+		cfg.Kafka.MaxConnections = 4096
 		slices.Reverse(lines) // their order makes no difference
 		must(t, os.WriteFile(cfg.Admin.TokenFile, []byte(strings.Join(lines, "\n")), 0o600))
 	})

@@ -558,7 +558,7 @@ var (
 		Link:    "operate/kafka.md#limits",
 		Alert: &Alert{
 			Name: "RivvenKafkaNodeLimit", For: 5 * time.Minute,
-			Description: "At the limit, the node refuses or delays every team's clients.",
+			Description: "At the limit, the node refuses or delays the clients of its largest user.",
 		},
 	})
 	TokensDiffer = declare(Type{
@@ -641,6 +641,15 @@ var (
 		Alert: &Alert{
 			Name: "RivvenOrdinaryActorBlocked", For: time.Minute,
 			Description: "The messages to its keys wait, and are dropped once its mailbox is full.",
+		},
+	})
+	IssuerUnreachable = declare(Type{
+		Cause: "issuer_unreachable", ExitCode: 85, Impact: Advisory,
+		Summary: "a node can't get the keys of an issuer of OAuth tokens",
+		Link:    "operate/sign-in.md#when-the-issuer-is-down",
+		Alert: &Alert{
+			Name: "RivvenIssuerUnreachable", For: 5 * time.Minute,
+			Description: "The node refuses tokens with a new key, and accepts those with a key that was withdrawn.",
 		},
 	})
 )

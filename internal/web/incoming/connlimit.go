@@ -50,10 +50,10 @@ func newPool(limit int) *pool { return &pool{limit: limit} }
 func (p *pool) add(a accepted) (pause time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(p.conns) >= min(p.nextSweep, p.limit) {
+	if len(p.conns) >= min(p.nextSweep, p.limit) || a.by.isFull() {
 		p.sweep()
 	}
-	if len(p.conns) >= p.limit && a.by.open > p.limit/floorShare {
+	if (len(p.conns) >= p.limit || a.by.isFull()) && a.by.open > p.limit/floorShare {
 		return minPause + time.Duration(len(p.conns))*pausePerConn
 	}
 	p.conns = append(p.conns, a)
@@ -81,8 +81,13 @@ var process = sync.OnceValue(func() *pool { return newPool(filesystem.ShareDescr
 
 // LimitConnections puts a TCP listener under the limit. Its connections are of type [*net.TCPConn].
 func LimitConnections(tcp net.Listener, m actors.Metrics) net.Listener {
+	return LimitConnectionsTo(tcp, 0, m)
+}
+
+// LimitConnectionsTo also gives the listener a limit of its own, unless most is 0. It then leaves the rest to the others.
+func LimitConnectionsTo(tcp net.Listener, most int, m actors.Metrics) net.Listener {
 	return &listener{
-		Listener: tcp, pool: process(), closed: make(chan struct{}),
+		Listener: tcp, pool: process(), most: most, closed: make(chan struct{}),
 		delayed: m.Counter("rivven_connections_delayed_total", "Clients of the app or the admin API that had to wait, because connections had taken their share of the limit of open files."),
 	}
 }
@@ -106,7 +111,10 @@ type listener struct {
 	closed  chan struct{}
 	closing sync.Once
 	open    int // its part of pool.conns, under the pool's lock
+	most    int // its own limit, or 0
 }
+
+func (l *listener) isFull() bool { return l.most > 0 && l.open >= l.most }
 
 func (l *listener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()

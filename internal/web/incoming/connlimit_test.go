@@ -20,13 +20,15 @@ type port struct {
 	waits    chan struct{}
 }
 
-func listen(t *testing.T, p *pool) port {
+func listen(t *testing.T, p *pool) port { return listenForAtMost(t, p, 0) }
+
+func listenForAtMost(t *testing.T, p *pool, most int) port {
 	tcp, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	waits := make(signal, 10)
-	l := port{&listener{Listener: tcp, pool: p, delayed: waits, closed: make(chan struct{})}, make(chan net.Conn, 10), waits}
+	l := port{&listener{Listener: tcp, pool: p, most: most, delayed: waits, closed: make(chan struct{})}, make(chan net.Conn, 10), waits}
 	t.Cleanup(func() { _ = l.Close() })
 	go func() {
 		for {
@@ -76,5 +78,25 @@ func TestClientsBeyondTheLimitWaitForTheirTurn(t *testing.T) {
 	<-app.accepted
 	if err := app.Close(); err != nil || await.Value(t, app.accepted) != nil || !keepsAlive() {
 		t.Errorf("a client still waits at a closed listener: %v", err)
+	}
+}
+
+func TestAListenerWithItsOwnLimitLeavesTheRestToOthers(t *testing.T) {
+	p := newPool(5)
+	admin, kafka := listenForAtMost(t, p, 2), listen(t, p)
+	for range 5 {
+		admin.dial(t)
+	}
+	if await.Value(t, admin.waits); len(admin.accepted) != 2 {
+		t.Fatalf("%d clients were accepted", len(admin.accepted))
+	}
+	for range 3 {
+		kafka.dial(t)
+		await.Value(t, kafka.accepted)
+	}
+	_ = (<-admin.accepted).Close()
+	<-admin.accepted
+	if await.Value(t, admin.accepted) == nil {
+		t.Error("the next client doesn't get its turn")
 	}
 }

@@ -110,6 +110,11 @@ cluster:
     # The file with the tokens that requests to the admin API must carry, one per line: ROLE NAME TOKEN. The roles are
     # admin and read-only; "rivven-node access create" makes such lines. The file is read again when it changes.
     # token_file: /etc/rivven/tokens
+    # An OAuth token must be meant for one of these audiences. Its issuer and its subject stand in the token_file.
+    # Default: the cluster's name.
+    # oauth_audiences: ["api://events-prod"]
+    # CAs for the HTTPS of those issuers, beside the system's. Default: none.
+    # oauth_ca: /etc/rivven/company-ca.pem
     # The file that records who changed what through the admin API, and refused requests, as JSON lines; or "stderr".
     # audit_file: /var/log/rivven/audit.jsonl
 
@@ -140,6 +145,9 @@ cluster:
     # tls_key: /etc/rivven/kafka.key
     # The oldest version of TLS that Kafka's clients may use: "1.2" or "1.3". Default: "1.2".
     # tls_min_version: "1.3"
+    # How many clients may be signed in at this node. Beyond that, the user with the most gives way.
+    # Default: 4,096 for each GiB of memory, up to 65,536. The limit of open files can lower either number.
+    # max_connections: 20000
     # If a client asks for a topic that doesn't exist, it is created with so many partitions. Default: it is refused.
     # create_partitions: 6
     # With "clean", a new topic with cleanup.policy=compact,delete is compacted and has a retention, as in Kafka.

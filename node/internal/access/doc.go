@@ -13,6 +13,14 @@
 //	read-only  grafana  sha256:60303ae22b998861bce3b28f33eec1be758a213c86c93c076dbe9f558c11c752
 //	admin      deploy   a-token-in-plain-text
 //
+// Instead of a secret, a line can name a [Subject], for which a CA or an issuer of OAuth tokens vouches:
+//
+//	kafka:produce=orders  shop  cert   company-ca.pem             "CN=shop,O=Acme Inc."
+//	read-only             anna  oauth  https://login.example.com  "anna"
+//
+// A client's secret, token or certificate is checked once, and becomes a [Proof]. [Tokens.Lookup] finds the proof's line
+// again for each request, so all three are revoked in the same way.
+//
 // A role can be limited to kinds, as "caller:cart,order" is, and "+states" lets it read their
 // states: see [Role.With] and [Role.Permits]. A role such as "keys:jobs/,locks/" is limited to the
 // configuration keys and locks with these prefixes: see [KeyRole].

@@ -11,7 +11,13 @@ import (
 // tokenLine is a line of a token file that is neither blank nor a comment.
 type tokenLine struct {
 	number int
+	text   string
 	words  []string
+}
+
+// namesSubject reports whether the line has a subject instead of a secret.
+func (l tokenLine) namesSubject() bool {
+	return len(l.words) >= 3 && (Method(l.words[2]) == ByCertificate || Method(l.words[2]) == ByOAuth)
 }
 
 var (
@@ -37,7 +43,7 @@ func splitLines(text string) ([]tokenLine, error) {
 	var lines []tokenLine
 	for i, line := range strings.Split(text, "\n") {
 		if words := wordsOf(line); len(words) > 0 {
-			lines = append(lines, tokenLine{i + 1, words})
+			lines = append(lines, tokenLine{i + 1, line, words})
 		}
 	}
 	for _, line := range lines {

@@ -1,9 +1,6 @@
 package access
 
-import (
-	"crypto/sha256"
-	"time"
-)
+import "time"
 
 const (
 	// rewriteTime leaves the admin API the rest of a second to notice that the token of a stream is revoked.
@@ -15,43 +12,56 @@ const (
 // empty or short for a moment, and only waiting tells that from a revocation. Meanwhile such a token is neither accepted
 // nor refused.
 type removals struct {
-	deadlines map[[sha256.Size]byte]time.Time
-	last      []entry // the tokens of the file before it was last emptied
+	deadlines map[key]time.Time
+	// last is the file's content before it was last emptied, and lastDeadline ends the wait for it.
+	last         *table
+	lastDeadline time.Time
 }
 
 // note records a change of the file.
-func (r *removals) note(before, after []entry) {
-	deadlines, now := map[[sha256.Size]byte]time.Time{}, time.Now()
-	for hash, deadline := range r.deadlines {
+func (r *removals) note(before, after *table) {
+	deadlines, now := map[key]time.Time{}, time.Now()
+	for k, deadline := range r.deadlines {
 		if deadline.After(now) {
-			deadlines[hash] = deadline
+			deadlines[k] = deadline
 		}
 	}
-	for _, e := range before {
-		deadlines[e.hash] = now.Add(rewriteTime)
+	for k := range before.byKey {
+		deadlines[k] = now.Add(rewriteTime)
 	}
-	for _, e := range after {
-		delete(deadlines, e.hash)
+	for k := range after.byKey {
+		delete(deadlines, k)
 	}
 	r.deadlines = deadlines
-	if len(before) > 0 && len(after) == 0 {
+	if len(before.byKey) > 0 && len(after.byKey) == 0 {
 		r.last = before
+		r.lastDeadline = now.Add(rewriteTime)
 	}
 }
 
-func (r *removals) timeLeft(hash [sha256.Size]byte) time.Duration {
-	deadline, ok := r.deadlines[hash]
+func (r *removals) timeLeft(k key) time.Duration {
+	deadline, ok := r.deadlines[k]
 	if !ok {
 		return 0
 	}
 	return time.Until(deadline)
 }
 
+// timeLeftFor returns for how long any line with a method may still come back.
+func (r *removals) timeLeftFor(method Method) (left time.Duration) {
+	for k, deadline := range r.deadlines {
+		if k.method == method {
+			left = max(left, time.Until(deadline))
+		}
+	}
+	return left
+}
+
 // justEmptied returns the previous tokens of a file that was emptied within the last rewriteTime. They remain valid
 // if its new content is faulty.
-func (r *removals) justEmptied() []entry {
-	if len(r.last) == 0 || r.timeLeft(r.last[0].hash) <= 0 {
-		return nil
+func (r *removals) justEmptied() *table {
+	if !time.Now().Before(r.lastDeadline) {
+		return &table{}
 	}
 	return r.last
 }

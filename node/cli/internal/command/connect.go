@@ -16,7 +16,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hupe1980/rivven-cluster/internal/text/keyfile"
-	"github.com/hupe1980/rivven-cluster/internal/text/textfile"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
@@ -97,14 +96,12 @@ func (o *Connection) OpenOne(server string) (*client.Client, error) {
 func (o *Connection) Open() (*client.Client, error) {
 	cfg := client.Config{Addresses: o.servers, Timeout: o.Timeout, Token: strings.TrimSpace(os.Getenv(tokenVariable))}
 	if o.tokenFile != "" {
-		b, err := wholefile.Read(o.tokenFile)
+		source, err := followToken(o.tokenFile)
 		if err != nil {
-			return nil, Usage("read the token: %w", err)
+			return nil, err
 		}
-		cfg.Token = strings.TrimSpace(textfile.Lines(b))
-		if len(strings.Fields(cfg.Token)) != 1 {
-			return nil, Usage("%s does not contain one token and nothing else; the token file of the nodes does not work here", o.tokenFile)
-		}
+		cfg.Token = ""
+		cfg.TokenSource = source
 	}
 	ca := o.ca
 	if ca == "" && o.caDir != nil && slices.ContainsFunc(o.servers, func(s string) bool { return strings.HasPrefix(s, "https:") }) {

@@ -22,6 +22,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/saved"
 	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/node/internal/access"
+	"github.com/hupe1980/rivven-cluster/node/internal/access/oauth"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkalink"
 	"github.com/hupe1980/rivven-cluster/node/s3"
 )
@@ -150,6 +151,9 @@ func checkTokenFile(cfg config.Config) error {
 	}
 	if _, err := access.OpenTokens(cfg.Admin.TokenFile, zap.NewNop()); err != nil {
 		return fmt.Errorf("admin.token_file: %w", err)
+	}
+	if _, err := oauth.ReadRoots(cfg.Admin.OAuthCA); err != nil {
+		return fmt.Errorf("admin.oauth_ca: %w", err)
 	}
 	return nil
 }

@@ -115,10 +115,10 @@ func (s *Server) authorize(next http.Handler) http.Handler {
 	})
 }
 
-// tokenCheckInterval and the longest wait of [access.Tokens.Authenticate] add up to a second.
+// tokenCheckInterval and the longest wait of [access.Tokens.Lookup] add up to a second.
 const tokenCheckInterval = 250 * time.Millisecond
 
-// untilRevoked serves a stream, and ends it within a second if its token is revoked.
+// untilRevoked serves a stream, and ends it within a second if its token is revoked or expires.
 func (s *Server) untilRevoked(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithCancel(r.Context())
@@ -267,11 +267,10 @@ func (s *Server) identify(r *http.Request, needed need) (access.Principal, *clie
 	if needed == (need{}) {
 		return access.Principal{}, nil
 	}
-	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	principal, known := s.cfg.Tokens.Authenticate(token)
+	principal, refusal := s.principalOf(r)
 	switch lacking := needed.lacking(principal.Role); {
-	case !known || !strings.EqualFold(scheme, "bearer"):
-		return access.Principal{}, &client.Error{Code: client.CodeUnauthorized, Message: "the bearer token is missing or wrong"}
+	case refusal != nil:
+		return access.Principal{}, refusal
 	case lacking != "":
 		if needed.role != noRole && strings.HasPrefix(r.URL.Path, kindsPath) && strings.Contains(r.URL.Path, "/keys/") {
 			lacking += ", because it is no route of a key: write a slash in a key as %2F"

@@ -4466,6 +4466,7 @@ components:
           - readers_held_back
           - topic_minimum_low
           - actor_blocked
+          - issuer_unreachable
         nodes:
           items: {$ref: '#/components/schemas/NodeID'}
           type: array

@@ -85,7 +85,7 @@ func New(cfg Config) (*Server, error) {
 }
 
 func (s *Server) guardedRoutes() http.Handler {
-	return s.limitByClass(console.Handler(s.authorize(s.routes())))
+	return s.checkBearer(s.limitByClass(console.Handler(s.authorize(s.routes()))))
 }
 
 // Handler returns the handler of the whole API.

@@ -50,6 +50,8 @@ type Host struct {
 	Audit   *access.Audit
 	Log     *zap.Logger
 	Metrics actors.Metrics
+	// MaxConnections is how many clients may be signed in at once.
+	MaxConnections int
 	// ChecksUsers limits a server without tokens to the node's own user and root. The command dev serves everybody,
 	// because its clients often run in containers.
 	ChecksUsers bool

@@ -20,6 +20,7 @@ const (
 	Unsupported        Reason = "unsupported"
 	FailedHandshake    Reason = "handshake"
 	NotSignedIn        Reason = "sign_in"
+	Expired            Reason = "expired"
 	Forbidden          Reason = "forbidden"
 	Idle               Reason = "idle"
 	Stalled            Reason = "stalled"
@@ -56,11 +57,14 @@ func New(metrics actors.Metrics, log *zap.Logger) *Meters {
 		refusals:        map[Reason]actors.Counter{},
 		loggedAt:        map[Reason]time.Time{},
 	}
-	for _, why := range []Reason{TooManyConnections, TooLarge, Malformed, Unsupported, FailedHandshake, NotSignedIn, Forbidden, Idle, Stalled, CutOff, AfterPause, TooManyTails, NotCreated, Panicked} {
+	for _, why := range []Reason{TooManyConnections, TooLarge, Malformed, Unsupported, FailedHandshake, NotSignedIn, Expired, Forbidden, Idle, Stalled, CutOff, AfterPause, TooManyTails, NotCreated, Panicked} {
 		m.refusals[why] = metrics.Counter("rivven_kafka_refusals_total", "Requests, batches and connections of Kafka's clients that were refused or ended.", "reason", string(why))
 	}
 	return m
 }
+
+// Count is for a refusal that is logged elsewhere.
+func (m *Meters) Count(why Reason) { m.refusals[why].Add(1) }
 
 // Refused counts a refusal, and logs some. The fields must not contain what a client has chosen, such as its name.
 func (m *Meters) Refused(why Reason, fields ...zap.Field) {
@@ -71,7 +75,7 @@ func (m *Meters) Refused(why Reason, fields ...zap.Field) {
 		m.loggedAt[why] = time.Now()
 	}
 	m.mu.Unlock()
-	if isDue && why != Idle {
+	if isDue && why != Idle && why != Expired { // clients come back after these by themselves
 		m.log.Warn("refused a client", append(fields, zap.String("reason", string(why)))...)
 	}
 }

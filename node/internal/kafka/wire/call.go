@@ -3,7 +3,6 @@ package wire
 import (
 	"context"
 	"errors"
-	"net"
 	"sync"
 	"time"
 
@@ -65,10 +64,7 @@ func (c *Call) ConnectedAt() time.Duration { return c.conn.openedAt }
 func (c *Call) CloseConnection() { c.conn.close() }
 
 // Host returns the client's IP address.
-func (c *Call) Host() string {
-	host, _, _ := net.SplitHostPort(c.conn.remote)
-	return host
-}
+func (c *Call) Host() string { return c.conn.host() }
 
 // Reserve waits until there is room for a large answer. A handler calls it before it builds the answer. It fails only if Ctx ends.
 func (c *Call) Reserve(bytes int) error {

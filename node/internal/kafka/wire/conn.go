@@ -56,11 +56,14 @@ type Conn struct {
 	readProduce StreamReader
 	session
 	identity atomic.Pointer[identity]
+	place    place
 
 	// These are times of the server's clock, or 0. activeAt is when a request last came or was answered. readingSince and writingSince
 	// are when the present chunk of a transfer began. unauthenticatedSince is when the client was last found without a valid token.
 	activeAt, readingSince, writingSince, unauthenticatedSince atomic.Int64
-	isClosed                                                   atomic.Bool
+	// dismissedSince is when the connection was told to end after its present request, or 0.
+	dismissedSince atomic.Int64
+	isClosed       atomic.Bool
 
 	// mu keeps retire from cutting a request in two, of which the first part may already be stored.
 	mu                     sync.Mutex
@@ -99,8 +102,10 @@ func (c *Conn) setToNow(t *atomic.Int64) { t.Store(int64(c.server.Now())) }
 func (c *Conn) serve() {
 	defer c.close()
 	defer c.survivePanic()
-	c.checkLocalUser()
-	err := c.readRequests()
+	err := c.beginSession()
+	if err == nil {
+		err = c.readRequests()
+	}
 	if v, ok := errors.AsType[*violation](err); ok {
 		c.server.Meters.Refused(v.why, zap.String("remote", c.remote), zap.Error(v))
 	} else if err != nil {
@@ -200,7 +205,7 @@ func (c *Conn) end(why meters.Reason) {
 		_ = tcp.SetLinger(0) // it fails if the connection is already closed
 	}
 	if c.close() {
-		c.server.Meters.Refused(why, zap.String("remote", c.remote))
+		c.server.Meters.Refused(why, zap.String("remote", c.remote), zap.String("user", c.user()))
 	}
 }
 
@@ -222,6 +227,10 @@ func (c *Conn) checkTimeouts(now time.Duration) {
 	switch waiting := c.waiting.Load(); {
 	case exceeds(&c.unauthenticatedSince, SignInTimeout):
 		c.end(meters.NotSignedIn)
+	case exceeds(&c.dismissedSince, SignInTimeout):
+		c.close()
+	case c.dismissedSince.Load() == 0 && c.hasExpired():
+		c.dismiss(meters.Expired)
 	case isInTheWay && isStalled:
 		c.end(meters.Stalled)
 	case waiting == nil && exceeds(&c.activeAt, IdleTimeout):

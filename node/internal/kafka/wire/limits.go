@@ -1,9 +1,12 @@
 package wire
 
-import "time"
+import (
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/node/internal/access/oauth"
+)
 
 const (
-	MaxConnections = 4096
 	// maxPipelined limits the Produce requests of a connection that wait for their answers.
 	maxPipelined = 128
 
@@ -12,6 +15,8 @@ const (
 	MaxRequestBytes = 2 << 20
 	// MaxUnauthenticatedBytes applies until a client has signed in.
 	MaxUnauthenticatedBytes = 8 << 10
+	// MaxSignInBytes applies to the messages of SASL instead, at any time.
+	MaxSignInBytes = oauth.MaxTokenBytes + 1<<10
 	// MaxElements limits the elements in all arrays of a request. ElementCost is the memory that one of them takes,
 	// together with its part of the answer.
 	MaxElements, ElementCost = 1 << 16, 320

@@ -7,10 +7,12 @@ import (
 	"io"
 	"net"
 	"sync/atomic"
+	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/internal/pacing/realtime"
+	"github.com/hupe1980/rivven-cluster/node/internal/access"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/meters"
 )
 
@@ -48,9 +50,17 @@ func (c *Conn) noteFailedHandshake(err error) {
 	if state.HandshakeComplete || isProbe {
 		return
 	}
+	if reason := access.CertificateRefusal(err); reason != nil {
+		c.noteRefusedSignIn(access.Proof{}, reason, "TLS", "ssl_authentication_failed")
+		// With TLS 1.3 the client has already sent a request. Closing now would reset the connection, and lose the alert.
+		if bare := secure.NetConn(); bare.SetReadDeadline(time.Now().Add(lingerTimeout)) == nil {
+			_, _ = io.Copy(io.Discard, bare) // any end will do
+		}
+		return
+	}
 	advice := "the client needs the TLS of kafka.tls_min_version, which is 1.2 by default, must trust the certificate's CA, and must dial a host that the certificate names"
 	if _, isPlain := errors.AsType[tls.RecordHeaderError](err); isPlain {
-		advice = "the client doesn't use TLS: give it security.protocol=SASL_SSL"
+		advice = "the client doesn't use TLS: give it security.protocol=SASL_SSL, or SSL with a certificate"
 	}
 	cause := fmt.Sprintf("%.200v", err) // it can list all that the client has offered
 	c.server.Meters.Refused(meters.FailedHandshake, zap.String("remote", c.remote), zap.String("error", cause), zap.String("advice", advice))

@@ -49,7 +49,9 @@ func (c *Conn) checkHeader(h header, size int) error {
 	r, isKnown := c.server.byKey[h.key]
 	limit := MaxRequestBytes
 	switch {
-	case c.server.Tokens != nil && c.token == "", c.userRefusal != nil:
+	case h.key == kmsg.SASLAuthenticate.Int16():
+		limit = MaxSignInBytes
+	case c.server.Tokens != nil && c.identity.Load() == nil, c.userRefusal != nil:
 		limit = MaxUnauthenticatedBytes
 	case h.key == kmsg.Produce.Int16():
 		limit = maxProduceBytes
@@ -59,6 +61,8 @@ func (c *Conn) checkHeader(h header, size int) error {
 		return Violate(meters.Unsupported, "the request %s (%d) isn't supported", kmsg.NameForKey(h.key), h.key)
 	case h.Version < r.MinVersion, h.Version > r.MaxVersion && h.key != kmsg.ApiVersions.Int16():
 		return Violate(meters.Unsupported, "%s has version %d, want %d to %d", r.Key.Name(), h.Version, r.MinVersion, r.MaxVersion)
+	case !isSASL(h.key) && c.hasExpired():
+		return Violate(meters.Expired, "the client's token or certificate has expired")
 	case size > limit:
 		return Violate(meters.TooLarge, "%s has %d bytes, want at most %d", r.Key.Name(), size, limit)
 	}
@@ -127,7 +131,8 @@ func (c *Call) read(f *Frame) (answer func() kmsg.Response, _ error) {
 // claimed with the bytes, for as many as could fit, because nobody may wait for a pool twice.
 func (c *Call) decode(f *Frame, request kmsg.Request) {
 	size, fields := f.Left, layout.Of(c.key, c.Version)
-	if size > budget.Allowance/2 {
+	isFree := c.key == kmsg.SASLAuthenticate.Int16() // strangers must not hold the pool, and nobody waits to sign in
+	if size > budget.Allowance/2 && !isFree {
 		f.Fail(c.ClaimRequest(2*size + min(size/fields.SmallestElement(), MaxElements)*ElementCost))
 	}
 	body := f.Bytes(size)
@@ -141,6 +146,7 @@ func (c *Call) decode(f *Frame, request kmsg.Request) {
 		f.Fail(Violate(meters.Malformed, "%s is malformed", c.route.Key.Name()))
 	case elements > MaxElements:
 		f.Fail(Violate(meters.TooLarge, "%s has %d elements, want at most %d", c.route.Key.Name(), elements, MaxElements))
+	case isFree:
 	case size > budget.Allowance/2:
 		c.RequestMemory.Set(cost)
 	default: // the allowance has covered the bytes so far

@@ -56,10 +56,8 @@ func (c *Call) IsAdmin() bool { return c.Principal.Role.Allows(access.Admin) }
 // Forbid records that the client's role doesn't allow the request for a topic or a group, and returns the error with the given code.
 func (c *Call) Forbid(code *kerr.Error, name string) error {
 	err := errcode.Refuse(code, "the role of %s doesn't allow this", c.Principal.Name)
-	if c.conn.userRefusal != nil {
-		err = errcode.Refuse(code, "%v", c.conn.userRefusal)
-	} else if c.Principal.Role == "" {
-		err = errcode.Refuse(code, "the client has no valid token: use SASL PLAIN, with a token as the password")
+	if c.Principal.Role == "" {
+		err = errcode.Refuse(code, "%v", c.conn.explainStranger())
 	}
 	c.server.Meters.Refused(meters.Forbidden, zap.String("remote", c.conn.remote), zap.String("principal", c.Principal.Name), zap.String("request", c.route.Key.Name()), zap.Error(err))
 	c.server.Audit.WriteRefusal(c.conn.auditRecord(c.Principal, c.auditPath(name), code.Code))

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/realtime"
 	"github.com/hupe1980/rivven-cluster/node/internal/access"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/budget"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/clock"
@@ -38,6 +39,8 @@ type Config struct {
 	Metrics actors.Metrics
 	Meters  *meters.Meters
 	clock.Clock
+	// MaxConnections is how many clients may be signed in at once. MaxOpen is greater, and includes the lobby.
+	MaxConnections, MaxOpen int
 	// ChecksUsers limits a server without tokens to the node's own user and root.
 	ChecksUsers       bool
 	Requests, Answers *budget.Pool
@@ -46,7 +49,7 @@ type Config struct {
 }
 
 // Server owns the listeners and the connections of one node. It accepts connections from Listen on, and reads them from LetIn on.
-// It never has more than MaxConnections, and admits none after StopListening.
+// It never has more than MaxOpen (seats.go), and admits none after StopListening.
 type Server struct {
 	Config
 	// ctx ends when the server is closed.
@@ -62,6 +65,8 @@ type Server struct {
 	conns     map[*Conn]struct{}
 	isClosing bool
 	emptied   chan struct{}
+	// Each open connection is in one of these: seated by its user, or in the lobby by its host.
+	seated, lobby crowd
 }
 
 // NewServer returns a server that doesn't accept connections yet.
@@ -73,6 +78,8 @@ func NewServer(ctx context.Context, config Config) *Server {
 		ready:   make(chan struct{}),
 		conns:   map[*Conn]struct{}{},
 		emptied: make(chan struct{}),
+		seated:  crowd{byName: map[string]map[*Conn]struct{}{}},
+		lobby:   crowd{byName: map[string]map[*Conn]struct{}{}},
 	}
 	for i, l := range config.Sockets {
 		s.listeners = append(s.listeners, &listener{Listener: l, index: i})
@@ -90,51 +97,47 @@ func (s *Server) Listen() {
 // LetIn is called once, when the handlers can serve.
 func (s *Server) LetIn() { close(s.ready) }
 
-// Admit serves a new connection from the listener with an index, or ends it if the node can take no client.
+// Admit serves a new connection from the listener with an index, or ends it if the node can take no client. It waits
+// while the lobby is full.
 func (s *Server) Admit(socket net.Conn, listener int) {
 	c := newConn(s, s.listeners[listener], socket)
 	if s.IsCutOff() {
 		c.end(meters.CutOff)
 		return
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	switch {
-	case s.isClosing:
-		c.close()
-	case len(s.conns) >= MaxConnections && !s.evictUnauthenticated():
-		c.end(meters.TooManyConnections)
-	default:
-		s.conns[c] = struct{}{}
-		s.Meters.Connections.Set(float64(len(s.conns)))
-		go func() {
-			defer s.forget(c)
-			select {
-			case <-s.ready:
-				c.serve()
-			case <-time.After(readyTimeout):
-				c.end(meters.CutOff)
-			case <-c.ctx.Done():
-				c.close()
-			}
-		}()
+	for !s.tryAdmit(c) {
+		if !realtime.Sleep(s.ctx, lobbyPause) {
+			c.close()
+			return
+		}
 	}
 }
 
-// evictUnauthenticated ends the connection that has gone longest without signing in, so that those who have no token can't keep
-// out those who do. The caller holds mu.
-func (s *Server) evictUnauthenticated() bool {
-	var oldest *Conn
-	for c := range s.conns {
-		if since := c.unauthenticatedSince.Load(); since != 0 && (oldest == nil || since < oldest.unauthenticatedSince.Load()) {
-			oldest = c
-		}
+// tryAdmit reports false if the connection has to wait.
+func (s *Server) tryAdmit(c *Conn) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.isClosing {
+		c.close()
+		return true
 	}
-	if oldest == nil {
+	if !s.makeRoomInLobby() {
 		return false
 	}
-	oldest.end(meters.TooManyConnections)
-	delete(s.conns, oldest)
+	s.conns[c] = struct{}{}
+	s.move(c, &s.lobby, c.host())
+	s.Meters.Connections.Set(float64(len(s.conns)))
+	go func() {
+		defer s.forget(c)
+		select {
+		case <-s.ready:
+			c.serve()
+		case <-time.After(readyTimeout):
+			c.end(meters.CutOff)
+		case <-c.ctx.Done():
+			c.close()
+		}
+	}()
 	return true
 }
 
@@ -144,11 +147,17 @@ func (s *Server) forget(c *Conn) {
 	if _, isKnown := s.conns[c]; !isKnown {
 		return
 	}
-	delete(s.conns, c)
-	s.Meters.Connections.Set(float64(len(s.conns)))
+	s.remove(c)
 	if s.isClosing && len(s.conns) == 0 {
 		close(s.emptied)
 	}
+}
+
+// remove stops counting a connection. The caller holds mu.
+func (s *Server) remove(c *Conn) {
+	delete(s.conns, c)
+	s.move(c, nil, "")
+	s.Meters.Connections.Set(float64(len(s.conns)))
 }
 
 // OpenConns returns a copy of the set of connections.

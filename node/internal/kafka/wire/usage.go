@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/budget"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkagroups"
 )
@@ -16,15 +15,13 @@ const shortageChecks = 30
 // Only one goroutine may use it.
 type UsageWatch struct {
 	server *Server
-	// MaxConnections is lower than the constant if the process may open only few files.
-	maxConnections int
 	// shortChecks counts the checks in a row at which clients were waiting for memory.
 	shortChecks int
 }
 
 // NewUsageWatch returns a watch that has seen no shortage yet.
 func NewUsageWatch(s *Server) *UsageWatch {
-	return &UsageWatch{server: s, maxConnections: min(MaxConnections, filesystem.ShareDescriptors().Connections)}
+	return &UsageWatch{server: s}
 }
 
 // Check returns the findings about connections and about memory. Each is zero if all is well.
@@ -45,5 +42,7 @@ func (w *UsageWatch) Check() (crowding, shortage actors.Problem) {
 			Private: memory.Largest(), NextStep: "add nodes, or let the largest user send or fetch less at once",
 		}
 	}
-	return connections.Problem(w.maxConnections, "connections", "restart the client that leaks them, or revoke its token, which closes them"), shortage
+	const nextStep = "restart the client that leaks them, or revoke its token, which closes them; " +
+		"if they are all needed, see kafka.max_connections"
+	return connections.Problem(w.server.MaxConnections, "connections", nextStep), shortage
 }

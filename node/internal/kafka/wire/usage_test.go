@@ -11,8 +11,9 @@ import (
 
 func TestOnlyALastingShortageOfMemoryNamesItsLargestUser(t *testing.T) {
 	s := NewServer(t.Context(), Config{
-		Requests: budget.NewPool("requests", budget.Requests, actors.NoMetrics),
-		Answers:  budget.NewPool("answers", budget.Answers, actors.NoMetrics),
+		MaxConnections: 100,
+		Requests:       budget.NewPool("requests", budget.Requests, actors.NoMetrics),
+		Answers:        budget.NewPool("answers", budget.Answers, actors.NoMetrics),
 	})
 	hold := func(host string, bytes int) *budget.Claim {
 		c := &Conn{remote: host + ":1000"}
@@ -24,7 +25,7 @@ func TestOnlyALastingShortageOfMemoryNamesItsLargestUser(t *testing.T) {
 	}
 	greedy := hold("10.0.0.7", budget.Answers)
 	hold("10.0.0.8", 1000)
-	watch := UsageWatch{server: s, maxConnections: MaxConnections}
+	watch := UsageWatch{server: s}
 	for range 2 {
 		for range shortageChecks - 1 {
 			if p := cmp.Or(watch.Check()); p != (actors.Problem{}) {

@@ -16,9 +16,10 @@ import (
 
 // These names are a stored format.
 const (
-	Snapshots = "snapshots"
-	Staging   = "recovery.tmp" // where a restore or recovery prepares the new state
-	Commit    = "COMMIT"       // in Staging, once the new state is complete
+	Snapshots  = "snapshots"
+	Staging    = "recovery.tmp" // where a restore or recovery prepares the new state
+	Commit     = "COMMIT"       // in Staging, once the new state is complete
+	IssuerKeys = "issuer-keys.json"
 
 	generations  = "generations"
 	knownMembers = "known-members"

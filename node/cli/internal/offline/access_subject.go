@@ -1,0 +1,102 @@
+package offline
+
+import (
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hupe1980/rivven-cluster/internal/text/keyfile"
+	"github.com/hupe1980/rivven-cluster/node/internal/access"
+	"github.com/hupe1980/rivven-cluster/node/internal/access/certsubject"
+	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
+)
+
+// subjectFlags are those with which "access create" names a subject instead of making a secret.
+type subjectFlags struct {
+	issuer, clientCA, subject, subjectOf string
+}
+
+func (s *subjectFlags) addTo(c *cobra.Command) {
+	f := c.Flags()
+	f.StringVar(&s.issuer, "issuer", "", "accept OAuth tokens of the issuer with this `URL`")
+	f.StringVar(&s.clientCA, "client-ca", "", "accept certificates of the CAs in this PEM `file`,\nwhich each node needs too")
+	f.StringVar(&s.subject, "subject", "", "the `subject` of those tokens or certificates")
+	f.StringVar(&s.subjectOf, "subject-of", "", "take the subject from the certificate in this `file`")
+}
+
+// lineFor returns a line for a token file, whose path may be empty. It returns a token only if no flag is set.
+func (s *subjectFlags) lineFor(p access.Principal, tokenFile string) (token, line string, err error) {
+	subject := access.Subject{Method: access.ByOAuth, Authority: s.issuer, Name: s.subject}
+	switch {
+	case *s == subjectFlags{}:
+		token, line = access.NewToken(p)
+		return token, line, nil
+	case (s.issuer == "") == (s.clientCA == ""):
+		err = errors.New("say who vouches for the subject, with either --issuer or --client-ca")
+	case s.issuer != "" && (s.subject == "" || s.subjectOf != ""):
+		err = errors.New("--issuer needs --subject, and doesn't take --subject-of")
+	case (s.subject == "") == (s.subjectOf == ""):
+		err = errors.New("--client-ca needs either --subject or --subject-of")
+	case s.clientCA != "":
+		subject, err = s.certificateSubject(tokenFile)
+	}
+	if err != nil {
+		return "", "", err
+	}
+	line, err = subject.Line(p)
+	return "", line, err
+}
+
+func (s *subjectFlags) certificateSubject(tokenFile string) (_ access.Subject, err error) {
+	subject := access.Subject{Method: access.ByCertificate, Name: s.subject}
+	if _, err := access.ReadCAs(s.clientCA); err != nil {
+		return subject, err
+	}
+	if s.subjectOf != "" {
+		if subject.Name, err = readSubject(s.subjectOf); err != nil {
+			return subject, err
+		}
+	}
+	subject.Authority, err = pathFrom(tokenFile, s.clientCA)
+	return subject, err
+}
+
+// pathFrom returns the path of a CA for a line. It is relative if the CA is in or below the token file's folder, so
+// that both can be copied to the nodes together. Without a token file it stays as it was typed.
+func pathFrom(tokenFile, ca string) (string, error) {
+	if tokenFile == "" {
+		return ca, nil
+	}
+	dir, dirErr := filepath.Abs(filepath.Dir(tokenFile))
+	ca, err := filepath.Abs(ca)
+	if err := errors.Join(dirErr, err); err != nil {
+		return "", err
+	}
+	if relative, err := filepath.Rel(dir, ca); err == nil && filepath.IsLocal(relative) {
+		return filepath.ToSlash(relative), nil
+	}
+	return ca, nil
+}
+
+// readSubject returns that of the first certificate in a file.
+func readSubject(path string) (string, error) {
+	text, err := wholefile.Read(path)
+	if err != nil {
+		return "", err
+	}
+	for block, rest := pem.Decode(keyfile.Clean(text)); block != nil; block, rest = pem.Decode(rest) {
+		if block.Type != "CERTIFICATE" {
+			continue
+		}
+		certificate, err := x509.ParseCertificate(block.Bytes)
+		if err != nil {
+			return "", fmt.Errorf("%s: %w", path, err)
+		}
+		return certsubject.Of(certificate), nil
+	}
+	return "", fmt.Errorf("%s has no certificate in PEM", path)
+}
