@@ -33,10 +33,10 @@ var exempt = []string{
 	"ringactor/internal/durable/replication/fixture/**",       // keeps the states of tests in real files
 	"testkit/run.go", "testkit/coverage.go", "testkit/real_timers.go", "testkit/world/real_timers.go", "testkit/parallel.go", "testkit/report.go", "testkit/node.go", "testkit/internal/soak/**", "testkit/internal/mutants/**", // start worlds, and measure them by the wall clock
 	"ringactor/internal/durable/fronts/gateway/**", "ringactor/internal/durable/fronts/kindadmin/**", "internal/web/incoming/**", "internal/pacing/fanout/wait.go", // run on the goroutines of an HTTP server
-	"ringactor/workflow/internal/journal/build.go",                                // simulations don't use the build
-	"ringactor/typed_schema.go",                                                   // a helper for tests, which keeps a file
-	"testkit/internal/drawn/driver/main.go",                                       // reads its arguments and prints the result
-	"internal/fortests/await/**",                                                  // tests of goroutines wait with it
+	"ringactor/workflow/internal/journal/build.go",                // simulations don't use the build
+	"ringactor/typed_schema.go",                                   // a helper for tests, which keeps a file
+	"testkit/internal/drawn/driver/main.go",                       // reads its arguments and prints the result
+	"internal/fortests/await/**", "internal/fortests/freeport/**", // for tests on goroutines and real sockets
 	"testkit/world/bubble.go", "testkit/world/random.go", "testkit/disk/file*.go", // the door to goroutines of app actors; their wall clock is the bubble's
 	"node/examples/broker/eventlog/disk.go", "node/examples/broker/eventlog/folders.go", // behind eventlog.Disk
 	"ringactor/topiclog/internal/segments/directory.go", "ringactor/topiclog/internal/segments/session.go", // behind storage.Disk
