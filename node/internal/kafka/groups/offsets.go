@@ -260,11 +260,11 @@ func answerOffsets(c *wire.Call, g kmsg.OffsetFetchRequestGroup, stored *committ
 }
 
 func (h *Handlers) readCommitted(ctx context.Context, c *wire.Call, g kmsg.OffsetFetchRequestGroup, into *committed) (err error) {
-	var names []string
+	var wanted []*groupspb.TopicPartitions
 	for _, t := range g.Topics {
-		names = append(names, t.Topic)
+		wanted = append(wanted, &groupspb.TopicPartitions{Topic: t.Topic, Partitions: t.Partitions})
 	}
-	into.unstable, err = h.Client.CurrentOffsets(ctx, g.Group, names, func(t *groupspb.TopicOffsets) error {
+	into.unstable, err = h.Client.CurrentOffsets(ctx, g.Group, wanted, func(t *groupspb.TopicOffsets) error {
 		if !maySeeOffsets(c, t.Topic) {
 			return nil
 		}

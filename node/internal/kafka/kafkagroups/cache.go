@@ -73,7 +73,7 @@ func (s *cachedState) run(t *ringactor.Turn, message proto.Message) (proto.Messa
 	if err != nil {
 		return nil, err
 	}
-	s.stored, err = proto.MarshalOptions{Deterministic: true}.Marshal(s.decoded)
+	s.stored, err = s.decoded.MarshalVT()
 	return answer, err
 }
 

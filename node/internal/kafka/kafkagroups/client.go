@@ -326,19 +326,46 @@ func (c *Client) DeleteOffsets(ctx context.Context, group string, topics ...*gro
 //
 // It never asks the ledger, so it lags a moment behind the commit of a transaction. Consumers need [Client.CurrentOffsets].
 func (c *Client) Offsets(ctx context.Context, group string, topics []string, visit func(*groupspb.TopicOffsets) error) error {
-	return c.readOffsets(ctx, group, topics, visit, func(_ string, page *groupspb.Answer) error { return nil })
+	var wanted []*groupspb.TopicPartitions
+	for _, name := range topics {
+		wanted = append(wanted, &groupspb.TopicPartitions{Topic: name})
+	}
+	return c.readOffsets(ctx, group, wanted, visit, func(_ string, page *groupspb.Answer) error { return nil })
+}
+
+// maxNamed limits the topics and the offsets that a ReadOffsets names, so that it stays small.
+const maxNamed = 1000
+
+// offsetNamesOf returns nil if there are too many, or if a topic is wanted as a whole.
+func offsetNamesOf(wanted []*groupspb.TopicPartitions) (names []string) {
+	for _, t := range wanted {
+		if len(t.Partitions) == 0 || !ValidName(t.Topic) || len(names)+len(t.Partitions) > maxNamed {
+			return nil
+		}
+		for _, p := range t.Partitions {
+			names = append(names, offsetName(t.Topic, p))
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // readOffsets is Offsets with a function that may change or refuse each page. That also gets the name at which the page begins.
-func (c *Client) readOffsets(ctx context.Context, group string, topics []string, visit func(*groupspb.TopicOffsets) error, edit func(from string, page *groupspb.Answer) error) error {
-	const maxNamed = 1000 // so that the request stays small
-	wanted := slices.Compact(slices.Sorted(slices.Values(topics)))
-	named := wanted
+func (c *Client) readOffsets(ctx context.Context, group string, partitions []*groupspb.TopicPartitions,
+	visit func(*groupspb.TopicOffsets) error, edit func(from string, page *groupspb.Answer) error,
+) error {
+	var wanted []string
+	for _, t := range partitions {
+		wanted = append(wanted, t.Topic)
+	}
+	slices.Sort(wanted)
+	wanted = slices.Compact(wanted)
+	named, names := wanted, offsetNamesOf(partitions)
 	if len(named) > maxNamed || slices.ContainsFunc(named, func(name string) bool { return !ValidName(name) }) {
 		named = nil
 	}
 	for from := ""; ; {
-		a, err := c.ask(ctx, group, &groupspb.ReadOffsets{Topics: named, From: from})
+		a, err := c.ask(ctx, group, &groupspb.ReadOffsets{Topics: named, Names: names, From: from})
 		if err == nil {
 			err = edit(from, a)
 		}

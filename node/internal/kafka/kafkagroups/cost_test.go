@@ -85,6 +85,12 @@ func frequentRequests(t testing.TB, size int) map[string]func() {
 		offset++
 		g.send(&groupspb.Commit{Caller: g.last, Topics: []*groupspb.TopicOffsets{offsetsAt(g.partition, offset)}})
 	}
+	all := &groupspb.TopicOffsets{Topic: "orders", TopicId: "1d"}
+	for p := range int32(size) {
+		all.Offsets = append(all.Offsets, &groupspb.Offset{Partition: p})
+	}
+	classic.send(&groupspb.Commit{Caller: classic.last, Topics: []*groupspb.TopicOffsets{all}})
+	read := &groupspb.ReadOffsets{Topics: []string{"orders"}, Names: []string{"orders 0000000007"}}
 	check := &groupspb.CheckCommit{Caller: classic.last, Topics: []*groupspb.TopicOffsets{offsetsAt(0, 1)}}
 	return map[string]func(){
 		"classic/heartbeat":  func() { classic.send(&groupspb.Heartbeat{Caller: classic.last}) },
@@ -93,7 +99,7 @@ func frequentRequests(t testing.TB, size int) map[string]func() {
 		"consumer/heartbeat": func() { consumers.send(&groupspb.ConsumerHeartbeat{Caller: consumers.last}) },
 		"consumer/commit":    func() { commit(consumers) },
 		"transaction":        func() { classic.send(check) },
-		"offsets":            func() { classic.send(&groupspb.ReadOffsets{Topics: []string{"orders"}}) },
+		"offsets":            func() { classic.send(read) },
 	}
 }
 

@@ -199,6 +199,32 @@ func TestOffsetsAreLimitedAndReadInPages(t *testing.T) {
 	}
 }
 
+func TestNamedOffsetsAreReadInPages(t *testing.T) {
+	g := newAlone(t)
+	var names []string
+	for p := range int32(600) {
+		offsets := offsetsAt(p, 7)
+		offsets.Offsets[0].Metadata = make([]byte, kafkagroups.MaxOffsetMetadata)
+		g.commit(outsider, 0, offsets)
+		names = append(names, fmt.Sprintf("orders %010d", 2*p)) // half of them have no offset
+	}
+	var next int32
+	pages := 0
+	for from := ""; pages == 0 || from != ""; pages++ {
+		a := g.expect(&groupspb.ReadOffsets{Topics: []string{"orders"}, Names: names, From: from}, 0)
+		for _, o := range a.Topics[0].Offsets {
+			if o.Partition != next {
+				t.Fatalf("got partition %d, want %d", o.Partition, next)
+			}
+			next += 2
+		}
+		from = a.Next
+	}
+	if next != 600 || pages < 2 {
+		t.Errorf("%d pages end before partition %d", pages, next)
+	}
+}
+
 func TestAllOffsetsOfAFullGroupAreDeletedAtOnce(t *testing.T) {
 	g := newAlone(t)
 	all := &groupspb.TopicPartitions{Topic: "orders"}

@@ -128,29 +128,55 @@ func (g group) offsetsIn(topic, from string) iter.Seq2[string, *groupspb.StoredO
 	}
 }
 
-func (g group) readOffsets(r *groupspb.ReadOffsets) *groupspb.Answer {
-	a, bytes, topics := &groupspb.Answer{IsMarked: g.isMarked()}, 0, r.Topics
+// wantedOffsets iterates over the offsets that a request asks for, from the beginning of its page.
+func (g group) wantedOffsets(r *groupspb.ReadOffsets) iter.Seq2[string, *groupspb.StoredOffset] {
+	if len(r.Names) > 0 {
+		return g.namedOffsets(r.Names, r.From)
+	}
+	topics := r.Topics
 	if len(topics) == 0 {
 		topics = []string{""}
 	}
-	var last *groupspb.TopicOffsets
-	for _, wanted := range topics {
-		for name, stored := range g.offsetsIn(wanted, r.From) {
-			bytes += len(name) + len(stored.TopicId) + len(stored.Metadata)
-			if bytes > pageBytes {
-				a.Next = name
-				return a
+	return func(yield func(string, *groupspb.StoredOffset) bool) {
+		for _, topic := range topics {
+			for name, stored := range g.offsetsIn(topic, r.From) {
+				if !yield(name, stored) {
+					return
+				}
 			}
-			topic, partition := parseOffsetName(name)
-			if last == nil || last.Topic != topic || last.TopicId != stored.TopicId {
-				last = &groupspb.TopicOffsets{Topic: topic, TopicId: stored.TopicId}
-				a.Topics = append(a.Topics, last)
-			}
-			last.Offsets = append(last.Offsets, &groupspb.Offset{
-				Partition: partition, Offset: stored.Offset, Metadata: stored.Metadata, Epoch: stored.Epoch, Order: stored.Order,
-				CommittedMs: stored.CommittedMs,
-			})
 		}
+	}
+}
+
+func (g group) namedOffsets(names []string, from string) iter.Seq2[string, *groupspb.StoredOffset] {
+	first, _ := slices.BinarySearch(names, from)
+	return func(yield func(string, *groupspb.StoredOffset) bool) {
+		for _, name := range names[first:] {
+			if stored, ok := offsetItems.Get(g.turn, name); ok && !yield(name, stored) {
+				return
+			}
+		}
+	}
+}
+
+func (g group) readOffsets(r *groupspb.ReadOffsets) *groupspb.Answer {
+	a, bytes := &groupspb.Answer{IsMarked: g.isMarked()}, 0
+	var last *groupspb.TopicOffsets
+	for name, stored := range g.wantedOffsets(r) {
+		bytes += len(name) + len(stored.TopicId) + len(stored.Metadata)
+		if bytes > pageBytes {
+			a.Next = name
+			return a
+		}
+		topic, partition := parseOffsetName(name)
+		if last == nil || last.Topic != topic || last.TopicId != stored.TopicId {
+			last = &groupspb.TopicOffsets{Topic: topic, TopicId: stored.TopicId}
+			a.Topics = append(a.Topics, last)
+		}
+		last.Offsets = append(last.Offsets, &groupspb.Offset{
+			Partition: partition, Offset: stored.Offset, Metadata: stored.Metadata, Epoch: stored.Epoch, Order: stored.Order,
+			CommittedMs: stored.CommittedMs,
+		})
 	}
 	return a
 }

@@ -145,5 +145,5 @@ func (g group) hasRoom(old, m *groupspb.Member, wanted *groupspb.Subscription, r
 	case hasClassicMember(g.Members) && !g.fitsClassicLeader(old, m, r):
 		return false
 	}
-	return growth <= 0 || proto.Size(g.Group)+cells*(cellBytes-emptyCellBytes)+growth <= maxSeatedBytes
+	return growth <= 0 || g.SizeVT()+cells*(cellBytes-emptyCellBytes)+growth <= maxSeatedBytes
 }

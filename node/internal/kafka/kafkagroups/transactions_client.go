@@ -176,10 +176,13 @@ func (u Unstable) Has(topic string, partition int32) bool {
 var errMarked = errors.New("the group is marked")
 
 // CurrentOffsets is like [Client.Offsets], but includes the offsets of all transactions that had committed before the call.
+// If a wanted topic lists partitions, its other offsets may be missing or out of date.
 //
 // The ledger keeps a parcel until the group has it. So we read the ledger first, and find each offset in one of the two.
-func (c *Client) CurrentOffsets(ctx context.Context, group string, topics []string, visit func(*groupspb.TopicOffsets) error) (Unstable, error) {
-	err := c.readOffsets(ctx, group, topics, visit, func(from string, page *groupspb.Answer) error {
+func (c *Client) CurrentOffsets(ctx context.Context, group string, wanted []*groupspb.TopicPartitions,
+	visit func(*groupspb.TopicOffsets) error,
+) (Unstable, error) {
+	err := c.readOffsets(ctx, group, wanted, visit, func(from string, page *groupspb.Answer) error {
 		if page.IsMarked && from == "" { // a later mark belongs to a transaction that is younger than this call
 			return errMarked
 		}
@@ -202,7 +205,7 @@ func (c *Client) CurrentOffsets(ctx context.Context, group string, topics []stri
 			}
 		}
 	}
-	return Unstable(open), c.readOffsets(ctx, group, topics, visit, func(from string, page *groupspb.Answer) error {
+	return Unstable(open), c.readOffsets(ctx, group, wanted, visit, func(from string, page *groupspb.Answer) error {
 		page.Topics = travelling.over(page.Topics, from, page.Next)
 		return nil
 	})

@@ -126,7 +126,11 @@ func (s stage) deliver() {
 func (s stage) current(topics ...string) (string, kafkagroups.Unstable) {
 	s.t.Helper()
 	var all []string
-	unstable, err := s.client.CurrentOffsets(s.t.Context(), "billing", topics, func(t *groupspb.TopicOffsets) error {
+	var wanted []*groupspb.TopicPartitions
+	for _, name := range topics {
+		wanted = append(wanted, &groupspb.TopicPartitions{Topic: name})
+	}
+	unstable, err := s.client.CurrentOffsets(s.t.Context(), "billing", wanted, func(t *groupspb.TopicOffsets) error {
 		for _, o := range t.Offsets {
 			all = append(all, fmt.Sprintf("%s/%d=%d", t.Topic, o.Partition, o.Offset))
 		}

@@ -4,7 +4,7 @@
 // 	protoc        v3.21.12
 // source: node/internal/kafka/kafkagroups/groupspb/groups.proto
 
-// The states, items and messages of Kafka's consumer groups. Their names and numbers are stored.
+// The items and messages of Kafka's consumer groups. Their names and numbers are stored.
 
 package groupspb
 
@@ -23,654 +23,6 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-type Phase int32
-
-const (
-	Phase_PHASE_EMPTY   Phase = 0
-	Phase_PHASE_JOINING Phase = 1 // the members have to join again
-	Phase_PHASE_SYNCING Phase = 2 // they wait for the leader's assignments
-	Phase_PHASE_STABLE  Phase = 3
-)
-
-// Enum value maps for Phase.
-var (
-	Phase_name = map[int32]string{
-		0: "PHASE_EMPTY",
-		1: "PHASE_JOINING",
-		2: "PHASE_SYNCING",
-		3: "PHASE_STABLE",
-	}
-	Phase_value = map[string]int32{
-		"PHASE_EMPTY":   0,
-		"PHASE_JOINING": 1,
-		"PHASE_SYNCING": 2,
-		"PHASE_STABLE":  3,
-	}
-)
-
-func (x Phase) Enum() *Phase {
-	p := new(Phase)
-	*p = x
-	return p
-}
-
-func (x Phase) String() string {
-	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
-}
-
-func (Phase) Descriptor() protoreflect.EnumDescriptor {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_enumTypes[0].Descriptor()
-}
-
-func (Phase) Type() protoreflect.EnumType {
-	return &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_enumTypes[0]
-}
-
-func (x Phase) Number() protoreflect.EnumNumber {
-	return protoreflect.EnumNumber(x)
-}
-
-// Deprecated: Use Phase.Descriptor instead.
-func (Phase) EnumDescriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{0}
-}
-
-// Group is the state of a key. Each change encodes it as a whole, so all that is large is in items.
-type Group struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// The version of the format: 2, or 1 in a group without seats and Mark from an earlier release. It is 0 while the group doesn't exist.
-	Format       uint32 `protobuf:"varint,1,opt,name=format,proto3" json:"format,omitempty"`
-	Phase        Phase  `protobuf:"varint,2,opt,name=phase,proto3,enum=rivven.kafkagroups.v1.Phase" json:"phase,omitempty"`
-	Generation   int32  `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
-	ProtocolType string `protobuf:"bytes,4,opt,name=protocol_type,json=protocolType,proto3" json:"protocol_type,omitempty"`
-	Protocol     string `protobuf:"bytes,5,opt,name=protocol,proto3" json:"protocol,omitempty"`
-	Leader       string `protobuf:"bytes,6,opt,name=leader,proto3" json:"leader,omitempty"`
-	// In the order of their first joins.
-	Members []*Member `protobuf:"bytes,7,rep,name=members,proto3" json:"members,omitempty"`
-	// The ids that were handed out, but haven't joined yet.
-	Invitations []*Invitation `protobuf:"bytes,8,rep,name=invitations,proto3" json:"invitations,omitempty"`
-	// The name of the token that has first used the group, or its host if there are no tokens. It needs feature level 11.
-	Owner string `protobuf:"bytes,9,opt,name=owner,proto3" json:"owner,omitempty"`
-	// The id of the cluster in which its members have joined. A restore makes a new cluster. It needs feature level 11.
-	Cluster string `protobuf:"bytes,10,opt,name=cluster,proto3" json:"cluster,omitempty"`
-	// The next three fields are for the consumer protocol (KIP-848), and need feature level 12.
-	// All members draw their epochs from this counter, so an epoch is never given twice.
-	LastEpoch int32 `protobuf:"varint,11,opt,name=last_epoch,json=lastEpoch,proto3" json:"last_epoch,omitempty"`
-	// Members with equal subscriptions share one.
-	Subscriptions []*Subscription `protobuf:"bytes,12,rep,name=subscriptions,proto3" json:"subscriptions,omitempty"`
-	Tables        []*Table        `protobuf:"bytes,13,rep,name=tables,proto3" json:"tables,omitempty"`
-	// The Caller.known_loss of the member that has found the group empty. It needs feature level 13.
-	KnownLoss uint64 `protobuf:"varint,14,opt,name=known_loss,json=knownLoss,proto3" json:"known_loss,omitempty"`
-	// When the group's retention ended, in Unix milliseconds, or 0 if it has been used since. Older versions ignore it.
-	IdleSinceMs   int64 `protobuf:"varint,15,opt,name=idle_since_ms,json=idleSinceMs,proto3" json:"idle_since_ms,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Group) Reset() {
-	*x = Group{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[0]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Group) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Group) ProtoMessage() {}
-
-func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[0]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Group.ProtoReflect.Descriptor instead.
-func (*Group) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{0}
-}
-
-func (x *Group) GetFormat() uint32 {
-	if x != nil {
-		return x.Format
-	}
-	return 0
-}
-
-func (x *Group) GetPhase() Phase {
-	if x != nil {
-		return x.Phase
-	}
-	return Phase_PHASE_EMPTY
-}
-
-func (x *Group) GetGeneration() int32 {
-	if x != nil {
-		return x.Generation
-	}
-	return 0
-}
-
-func (x *Group) GetProtocolType() string {
-	if x != nil {
-		return x.ProtocolType
-	}
-	return ""
-}
-
-func (x *Group) GetProtocol() string {
-	if x != nil {
-		return x.Protocol
-	}
-	return ""
-}
-
-func (x *Group) GetLeader() string {
-	if x != nil {
-		return x.Leader
-	}
-	return ""
-}
-
-func (x *Group) GetMembers() []*Member {
-	if x != nil {
-		return x.Members
-	}
-	return nil
-}
-
-func (x *Group) GetInvitations() []*Invitation {
-	if x != nil {
-		return x.Invitations
-	}
-	return nil
-}
-
-func (x *Group) GetOwner() string {
-	if x != nil {
-		return x.Owner
-	}
-	return ""
-}
-
-func (x *Group) GetCluster() string {
-	if x != nil {
-		return x.Cluster
-	}
-	return ""
-}
-
-func (x *Group) GetLastEpoch() int32 {
-	if x != nil {
-		return x.LastEpoch
-	}
-	return 0
-}
-
-func (x *Group) GetSubscriptions() []*Subscription {
-	if x != nil {
-		return x.Subscriptions
-	}
-	return nil
-}
-
-func (x *Group) GetTables() []*Table {
-	if x != nil {
-		return x.Tables
-	}
-	return nil
-}
-
-func (x *Group) GetKnownLoss() uint64 {
-	if x != nil {
-		return x.KnownLoss
-	}
-	return 0
-}
-
-func (x *Group) GetIdleSinceMs() int64 {
-	if x != nil {
-		return x.IdleSinceMs
-	}
-	return 0
-}
-
-// Subscription says which topics some members want.
-type Subscription struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// A hash of the next four fields.
-	Key uint64 `protobuf:"fixed64,1,opt,name=key,proto3" json:"key,omitempty"`
-	// In ascending order.
-	Names    []string `protobuf:"bytes,2,rep,name=names,proto3" json:"names,omitempty"`
-	Pattern  string   `protobuf:"bytes,3,opt,name=pattern,proto3" json:"pattern,omitempty"`
-	Assignor string   `protobuf:"bytes,4,opt,name=assignor,proto3" json:"assignor,omitempty"`
-	// The subscription covers only the topics that this role may consume.
-	Role string `protobuf:"bytes,5,opt,name=role,proto3" json:"role,omitempty"`
-	// The hash and the index of the Resolution that the tables reflect.
-	TopicsHash    uint64 `protobuf:"fixed64,6,opt,name=topics_hash,json=topicsHash,proto3" json:"topics_hash,omitempty"`
-	MetadataIndex uint64 `protobuf:"varint,7,opt,name=metadata_index,json=metadataIndex,proto3" json:"metadata_index,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Subscription) Reset() {
-	*x = Subscription{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[1]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Subscription) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Subscription) ProtoMessage() {}
-
-func (x *Subscription) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[1]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Subscription.ProtoReflect.Descriptor instead.
-func (*Subscription) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{1}
-}
-
-func (x *Subscription) GetKey() uint64 {
-	if x != nil {
-		return x.Key
-	}
-	return 0
-}
-
-func (x *Subscription) GetNames() []string {
-	if x != nil {
-		return x.Names
-	}
-	return nil
-}
-
-func (x *Subscription) GetPattern() string {
-	if x != nil {
-		return x.Pattern
-	}
-	return ""
-}
-
-func (x *Subscription) GetAssignor() string {
-	if x != nil {
-		return x.Assignor
-	}
-	return ""
-}
-
-func (x *Subscription) GetRole() string {
-	if x != nil {
-		return x.Role
-	}
-	return ""
-}
-
-func (x *Subscription) GetTopicsHash() uint64 {
-	if x != nil {
-		return x.TopicsHash
-	}
-	return 0
-}
-
-func (x *Subscription) GetMetadataIndex() uint64 {
-	if x != nil {
-		return x.MetadataIndex
-	}
-	return 0
-}
-
-// Table says who has the partitions of one topic. Its last four fields are columns with a cell for each partition.
-type Table struct {
-	state   protoimpl.MessageState `protogen:"open.v1"`
-	Topic   string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	TopicId string                 `protobuf:"bytes,2,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
-	// The keys of the subscriptions that cover the topic.
-	WantedBy []uint64 `protobuf:"fixed64,3,rep,packed,name=wanted_by,json=wantedBy,proto3" json:"wanted_by,omitempty"`
-	// The seat that should get the partition, or 0.
-	Target []int32 `protobuf:"varint,4,rep,packed,name=target,proto3" json:"target,omitempty"`
-	// The seat that may be reading the partition, or 0.
-	Holder []int32 `protobuf:"varint,5,rep,packed,name=holder,proto3" json:"holder,omitempty"`
-	// The member epoch in which the holder got it.
-	Since []int32 `protobuf:"varint,6,rep,packed,name=since,proto3" json:"since,omitempty"`
-	// The holder has been told to give it up, but hasn't confirmed that.
-	IsRevoking    []bool `protobuf:"varint,7,rep,packed,name=is_revoking,json=isRevoking,proto3" json:"is_revoking,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Table) Reset() {
-	*x = Table{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[2]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Table) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Table) ProtoMessage() {}
-
-func (x *Table) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[2]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Table.ProtoReflect.Descriptor instead.
-func (*Table) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{2}
-}
-
-func (x *Table) GetTopic() string {
-	if x != nil {
-		return x.Topic
-	}
-	return ""
-}
-
-func (x *Table) GetTopicId() string {
-	if x != nil {
-		return x.TopicId
-	}
-	return ""
-}
-
-func (x *Table) GetWantedBy() []uint64 {
-	if x != nil {
-		return x.WantedBy
-	}
-	return nil
-}
-
-func (x *Table) GetTarget() []int32 {
-	if x != nil {
-		return x.Target
-	}
-	return nil
-}
-
-func (x *Table) GetHolder() []int32 {
-	if x != nil {
-		return x.Holder
-	}
-	return nil
-}
-
-func (x *Table) GetSince() []int32 {
-	if x != nil {
-		return x.Since
-	}
-	return nil
-}
-
-func (x *Table) GetIsRevoking() []bool {
-	if x != nil {
-		return x.IsRevoking
-	}
-	return nil
-}
-
-type Member struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// Only a static member has an instance.
-	Instance    string `protobuf:"bytes,2,opt,name=instance,proto3" json:"instance,omitempty"`
-	Client      string `protobuf:"bytes,3,opt,name=client,proto3" json:"client,omitempty"`
-	Host        string `protobuf:"bytes,4,opt,name=host,proto3" json:"host,omitempty"`
-	SessionMs   int32  `protobuf:"varint,5,opt,name=session_ms,json=sessionMs,proto3" json:"session_ms,omitempty"`
-	RebalanceMs int32  `protobuf:"varint,6,opt,name=rebalance_ms,json=rebalanceMs,proto3" json:"rebalance_ms,omitempty"`
-	// The names of its protocols, with its favourite first.
-	Protocols []string `protobuf:"bytes,7,rep,name=protocols,proto3" json:"protocols,omitempty"`
-	// What the member counts in the size of its group.
-	Bytes int32 `protobuf:"varint,8,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	// A hash of the topics that it wants. For a member with a seat, it is the key of a Subscription.
-	Subscription uint64 `protobuf:"fixed64,9,opt,name=subscription,proto3" json:"subscription,omitempty"`
-	// When its last join or sync was answered. Heartbeats don't change it.
-	AnsweredMs int64 `protobuf:"varint,10,opt,name=answered_ms,json=answeredMs,proto3" json:"answered_ms,omitempty"`
-	// The tokens of its deferred requests.
-	JoinToken string `protobuf:"bytes,11,opt,name=join_token,json=joinToken,proto3" json:"join_token,omitempty"`
-	SyncToken string `protobuf:"bytes,12,opt,name=sync_token,json=syncToken,proto3" json:"sync_token,omitempty"`
-	// Only members of the consumer protocol have the other fields. The seat is their number in the tables.
-	Seat int32 `protobuf:"varint,13,opt,name=seat,proto3" json:"seat,omitempty"`
-	// Its member epoch, which is -2 while a static member is away.
-	Epoch int32 `protobuf:"varint,14,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	// The epoch before the present one, and the epoch that its last join was given.
-	PreviousEpoch int32 `protobuf:"varint,15,opt,name=previous_epoch,json=previousEpoch,proto3" json:"previous_epoch,omitempty"`
-	JoinEpoch     int32 `protobuf:"varint,16,opt,name=join_epoch,json=joinEpoch,proto3" json:"join_epoch,omitempty"`
-	// When it is removed unless it has given up the partitions that it is revoking. It is 0 if there are none.
-	RevokeByMs    int64 `protobuf:"varint,17,opt,name=revoke_by_ms,json=revokeByMs,proto3" json:"revoke_by_ms,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Member) Reset() {
-	*x = Member{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[3]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Member) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Member) ProtoMessage() {}
-
-func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[3]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Member.ProtoReflect.Descriptor instead.
-func (*Member) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{3}
-}
-
-func (x *Member) GetId() string {
-	if x != nil {
-		return x.Id
-	}
-	return ""
-}
-
-func (x *Member) GetInstance() string {
-	if x != nil {
-		return x.Instance
-	}
-	return ""
-}
-
-func (x *Member) GetClient() string {
-	if x != nil {
-		return x.Client
-	}
-	return ""
-}
-
-func (x *Member) GetHost() string {
-	if x != nil {
-		return x.Host
-	}
-	return ""
-}
-
-func (x *Member) GetSessionMs() int32 {
-	if x != nil {
-		return x.SessionMs
-	}
-	return 0
-}
-
-func (x *Member) GetRebalanceMs() int32 {
-	if x != nil {
-		return x.RebalanceMs
-	}
-	return 0
-}
-
-func (x *Member) GetProtocols() []string {
-	if x != nil {
-		return x.Protocols
-	}
-	return nil
-}
-
-func (x *Member) GetBytes() int32 {
-	if x != nil {
-		return x.Bytes
-	}
-	return 0
-}
-
-func (x *Member) GetSubscription() uint64 {
-	if x != nil {
-		return x.Subscription
-	}
-	return 0
-}
-
-func (x *Member) GetAnsweredMs() int64 {
-	if x != nil {
-		return x.AnsweredMs
-	}
-	return 0
-}
-
-func (x *Member) GetJoinToken() string {
-	if x != nil {
-		return x.JoinToken
-	}
-	return ""
-}
-
-func (x *Member) GetSyncToken() string {
-	if x != nil {
-		return x.SyncToken
-	}
-	return ""
-}
-
-func (x *Member) GetSeat() int32 {
-	if x != nil {
-		return x.Seat
-	}
-	return 0
-}
-
-func (x *Member) GetEpoch() int32 {
-	if x != nil {
-		return x.Epoch
-	}
-	return 0
-}
-
-func (x *Member) GetPreviousEpoch() int32 {
-	if x != nil {
-		return x.PreviousEpoch
-	}
-	return 0
-}
-
-func (x *Member) GetJoinEpoch() int32 {
-	if x != nil {
-		return x.JoinEpoch
-	}
-	return 0
-}
-
-func (x *Member) GetRevokeByMs() int64 {
-	if x != nil {
-		return x.RevokeByMs
-	}
-	return 0
-}
-
-type Invitation struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	UntilMs       int64                  `protobuf:"varint,2,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Invitation) Reset() {
-	*x = Invitation{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[4]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Invitation) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Invitation) ProtoMessage() {}
-
-func (x *Invitation) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[4]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Invitation.ProtoReflect.Descriptor instead.
-func (*Invitation) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{4}
-}
-
-func (x *Invitation) GetId() string {
-	if x != nil {
-		return x.Id
-	}
-	return ""
-}
-
-func (x *Invitation) GetUntilMs() int64 {
-	if x != nil {
-		return x.UntilMs
-	}
-	return 0
-}
-
 // Metadata is an item: what a member has said for each of its protocols, in their order.
 type Metadata struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -681,7 +33,7 @@ type Metadata struct {
 
 func (x *Metadata) Reset() {
 	*x = Metadata{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[5]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -693,7 +45,7 @@ func (x *Metadata) String() string {
 func (*Metadata) ProtoMessage() {}
 
 func (x *Metadata) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[5]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -706,7 +58,7 @@ func (x *Metadata) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Metadata.ProtoReflect.Descriptor instead.
 func (*Metadata) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{5}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *Metadata) GetByProtocol() [][]byte {
@@ -727,7 +79,7 @@ type Assignment struct {
 
 func (x *Assignment) Reset() {
 	*x = Assignment{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[6]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -739,7 +91,7 @@ func (x *Assignment) String() string {
 func (*Assignment) ProtoMessage() {}
 
 func (x *Assignment) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[6]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -752,7 +104,7 @@ func (x *Assignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignment.ProtoReflect.Descriptor instead.
 func (*Assignment) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{6}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *Assignment) GetMember() string {
@@ -786,7 +138,7 @@ type StoredOffset struct {
 
 func (x *StoredOffset) Reset() {
 	*x = StoredOffset{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[7]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -798,7 +150,7 @@ func (x *StoredOffset) String() string {
 func (*StoredOffset) ProtoMessage() {}
 
 func (x *StoredOffset) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[7]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -811,7 +163,7 @@ func (x *StoredOffset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredOffset.ProtoReflect.Descriptor instead.
 func (*StoredOffset) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{7}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *StoredOffset) GetTopicId() string {
@@ -869,7 +221,7 @@ type Order struct {
 
 func (x *Order) Reset() {
 	*x = Order{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[8]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -881,7 +233,7 @@ func (x *Order) String() string {
 func (*Order) ProtoMessage() {}
 
 func (x *Order) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[8]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -894,7 +246,7 @@ func (x *Order) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Order.ProtoReflect.Descriptor instead.
 func (*Order) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{8}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Order) GetPlainCommits() uint64 {
@@ -922,7 +274,7 @@ type TopicOffsets struct {
 
 func (x *TopicOffsets) Reset() {
 	*x = TopicOffsets{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[9]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -934,7 +286,7 @@ func (x *TopicOffsets) String() string {
 func (*TopicOffsets) ProtoMessage() {}
 
 func (x *TopicOffsets) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[9]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -947,7 +299,7 @@ func (x *TopicOffsets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicOffsets.ProtoReflect.Descriptor instead.
 func (*TopicOffsets) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{9}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *TopicOffsets) GetTopic() string {
@@ -985,7 +337,7 @@ type Offset struct {
 
 func (x *Offset) Reset() {
 	*x = Offset{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[10]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -997,7 +349,7 @@ func (x *Offset) String() string {
 func (*Offset) ProtoMessage() {}
 
 func (x *Offset) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[10]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1010,7 +362,7 @@ func (x *Offset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Offset.ProtoReflect.Descriptor instead.
 func (*Offset) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{10}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Offset) GetPartition() int32 {
@@ -1072,7 +424,7 @@ type Caller struct {
 
 func (x *Caller) Reset() {
 	*x = Caller{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[11]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1084,7 +436,7 @@ func (x *Caller) String() string {
 func (*Caller) ProtoMessage() {}
 
 func (x *Caller) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[11]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1097,7 +449,7 @@ func (x *Caller) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Caller.ProtoReflect.Descriptor instead.
 func (*Caller) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{11}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Caller) GetMember() string {
@@ -1162,7 +514,7 @@ type Join struct {
 
 func (x *Join) Reset() {
 	*x = Join{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[12]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1174,7 +526,7 @@ func (x *Join) String() string {
 func (*Join) ProtoMessage() {}
 
 func (x *Join) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[12]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1187,7 +539,7 @@ func (x *Join) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Join.ProtoReflect.Descriptor instead.
 func (*Join) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{12}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Join) GetMember() *Member {
@@ -1266,7 +618,7 @@ type Sync struct {
 
 func (x *Sync) Reset() {
 	*x = Sync{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[13]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1278,7 +630,7 @@ func (x *Sync) String() string {
 func (*Sync) ProtoMessage() {}
 
 func (x *Sync) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[13]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1291,7 +643,7 @@ func (x *Sync) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sync.ProtoReflect.Descriptor instead.
 func (*Sync) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{13}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Sync) GetCaller() *Caller {
@@ -1331,7 +683,7 @@ type Heartbeat struct {
 
 func (x *Heartbeat) Reset() {
 	*x = Heartbeat{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[14]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1343,7 +695,7 @@ func (x *Heartbeat) String() string {
 func (*Heartbeat) ProtoMessage() {}
 
 func (x *Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[14]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1356,7 +708,7 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{14}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Heartbeat) GetCaller() *Caller {
@@ -1388,7 +740,7 @@ type ConsumerHeartbeat struct {
 
 func (x *ConsumerHeartbeat) Reset() {
 	*x = ConsumerHeartbeat{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[15]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1400,7 +752,7 @@ func (x *ConsumerHeartbeat) String() string {
 func (*ConsumerHeartbeat) ProtoMessage() {}
 
 func (x *ConsumerHeartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[15]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1413,7 +765,7 @@ func (x *ConsumerHeartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerHeartbeat.ProtoReflect.Descriptor instead.
 func (*ConsumerHeartbeat) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{15}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ConsumerHeartbeat) GetCaller() *Caller {
@@ -1502,7 +854,7 @@ type TopicNames struct {
 
 func (x *TopicNames) Reset() {
 	*x = TopicNames{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[16]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1514,7 +866,7 @@ func (x *TopicNames) String() string {
 func (*TopicNames) ProtoMessage() {}
 
 func (x *TopicNames) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[16]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1527,7 +879,7 @@ func (x *TopicNames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicNames.ProtoReflect.Descriptor instead.
 func (*TopicNames) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{16}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *TopicNames) GetNames() []string {
@@ -1546,7 +898,7 @@ type PartitionList struct {
 
 func (x *PartitionList) Reset() {
 	*x = PartitionList{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[17]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1558,7 +910,7 @@ func (x *PartitionList) String() string {
 func (*PartitionList) ProtoMessage() {}
 
 func (x *PartitionList) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[17]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1571,7 +923,7 @@ func (x *PartitionList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionList.ProtoReflect.Descriptor instead.
 func (*PartitionList) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{17}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PartitionList) GetTopics() []*TopicPartitions {
@@ -1594,7 +946,7 @@ type Resolution struct {
 
 func (x *Resolution) Reset() {
 	*x = Resolution{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[18]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1606,7 +958,7 @@ func (x *Resolution) String() string {
 func (*Resolution) ProtoMessage() {}
 
 func (x *Resolution) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[18]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1619,7 +971,7 @@ func (x *Resolution) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resolution.ProtoReflect.Descriptor instead.
 func (*Resolution) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{18}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Resolution) GetSubscription() uint64 {
@@ -1661,7 +1013,7 @@ type Topic struct {
 
 func (x *Topic) Reset() {
 	*x = Topic{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[19]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1673,7 +1025,7 @@ func (x *Topic) String() string {
 func (*Topic) ProtoMessage() {}
 
 func (x *Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[19]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1686,7 +1038,7 @@ func (x *Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Topic.ProtoReflect.Descriptor instead.
 func (*Topic) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{19}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Topic) GetName() string {
@@ -1719,7 +1071,7 @@ type Leave struct {
 
 func (x *Leave) Reset() {
 	*x = Leave{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[20]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1731,7 +1083,7 @@ func (x *Leave) String() string {
 func (*Leave) ProtoMessage() {}
 
 func (x *Leave) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[20]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1744,7 +1096,7 @@ func (x *Leave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Leave.ProtoReflect.Descriptor instead.
 func (*Leave) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{20}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Leave) GetMembers() []*Caller {
@@ -1769,7 +1121,7 @@ type Commit struct {
 
 func (x *Commit) Reset() {
 	*x = Commit{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[21]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1781,7 +1133,7 @@ func (x *Commit) String() string {
 func (*Commit) ProtoMessage() {}
 
 func (x *Commit) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[21]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1794,7 +1146,7 @@ func (x *Commit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commit.ProtoReflect.Descriptor instead.
 func (*Commit) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{21}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Commit) GetCaller() *Caller {
@@ -1844,7 +1196,7 @@ type Mark struct {
 
 func (x *Mark) Reset() {
 	*x = Mark{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[22]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1856,7 +1208,7 @@ func (x *Mark) String() string {
 func (*Mark) ProtoMessage() {}
 
 func (x *Mark) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[22]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1869,7 +1221,7 @@ func (x *Mark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mark.ProtoReflect.Descriptor instead.
 func (*Mark) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{22}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Mark) GetRenewedMs() int64 {
@@ -1901,7 +1253,7 @@ type CheckCommit struct {
 
 func (x *CheckCommit) Reset() {
 	*x = CheckCommit{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[23]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1913,7 +1265,7 @@ func (x *CheckCommit) String() string {
 func (*CheckCommit) ProtoMessage() {}
 
 func (x *CheckCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[23]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1926,7 +1278,7 @@ func (x *CheckCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckCommit.ProtoReflect.Descriptor instead.
 func (*CheckCommit) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{23}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CheckCommit) GetCaller() *Caller {
@@ -1979,7 +1331,7 @@ type TransactionalOffsets struct {
 
 func (x *TransactionalOffsets) Reset() {
 	*x = TransactionalOffsets{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[24]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1991,7 +1343,7 @@ func (x *TransactionalOffsets) String() string {
 func (*TransactionalOffsets) ProtoMessage() {}
 
 func (x *TransactionalOffsets) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[24]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2004,7 +1356,7 @@ func (x *TransactionalOffsets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactionalOffsets.ProtoReflect.Descriptor instead.
 func (*TransactionalOffsets) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{24}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *TransactionalOffsets) GetTopics() []*TopicOffsets {
@@ -2041,14 +1393,16 @@ type ReadOffsets struct {
 	// In ascending order. None stands for all.
 	Topics []string `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
 	// The Answer.next of the page before.
-	From          string `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
+	From string `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
+	// The names of the only offsets that are needed in these topics, in ascending order. Older versions answer with all.
+	Names         []string `protobuf:"bytes,3,rep,name=names,proto3" json:"names,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReadOffsets) Reset() {
 	*x = ReadOffsets{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[25]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2060,7 +1414,7 @@ func (x *ReadOffsets) String() string {
 func (*ReadOffsets) ProtoMessage() {}
 
 func (x *ReadOffsets) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[25]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2073,7 +1427,7 @@ func (x *ReadOffsets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadOffsets.ProtoReflect.Descriptor instead.
 func (*ReadOffsets) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{25}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ReadOffsets) GetTopics() []string {
@@ -2090,6 +1444,13 @@ func (x *ReadOffsets) GetFrom() string {
 	return ""
 }
 
+func (x *ReadOffsets) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
 // ForgetTopic removes the offsets of a topic that was deleted.
 type ForgetTopic struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2101,7 +1462,7 @@ type ForgetTopic struct {
 
 func (x *ForgetTopic) Reset() {
 	*x = ForgetTopic{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[26]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2113,7 +1474,7 @@ func (x *ForgetTopic) String() string {
 func (*ForgetTopic) ProtoMessage() {}
 
 func (x *ForgetTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[26]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2126,7 +1487,7 @@ func (x *ForgetTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetTopic.ProtoReflect.Descriptor instead.
 func (*ForgetTopic) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{26}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ForgetTopic) GetTopic() string {
@@ -2154,7 +1515,7 @@ type DeleteOffsets struct {
 
 func (x *DeleteOffsets) Reset() {
 	*x = DeleteOffsets{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[27]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2166,7 +1527,7 @@ func (x *DeleteOffsets) String() string {
 func (*DeleteOffsets) ProtoMessage() {}
 
 func (x *DeleteOffsets) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[27]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2179,7 +1540,7 @@ func (x *DeleteOffsets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOffsets.ProtoReflect.Descriptor instead.
 func (*DeleteOffsets) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{27}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *DeleteOffsets) GetTopics() []*TopicPartitions {
@@ -2207,7 +1568,7 @@ type TopicPartitions struct {
 
 func (x *TopicPartitions) Reset() {
 	*x = TopicPartitions{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[28]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2219,7 +1580,7 @@ func (x *TopicPartitions) String() string {
 func (*TopicPartitions) ProtoMessage() {}
 
 func (x *TopicPartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[28]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2232,7 +1593,7 @@ func (x *TopicPartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicPartitions.ProtoReflect.Descriptor instead.
 func (*TopicPartitions) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{28}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *TopicPartitions) GetTopic() string {
@@ -2265,7 +1626,7 @@ type Describe struct {
 
 func (x *Describe) Reset() {
 	*x = Describe{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[29]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2277,7 +1638,7 @@ func (x *Describe) String() string {
 func (*Describe) ProtoMessage() {}
 
 func (x *Describe) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[29]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2290,7 +1651,7 @@ func (x *Describe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Describe.ProtoReflect.Descriptor instead.
 func (*Describe) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{29}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Describe) GetWithMembers() bool {
@@ -2309,7 +1670,7 @@ type Delete struct {
 
 func (x *Delete) Reset() {
 	*x = Delete{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[30]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2321,7 +1682,7 @@ func (x *Delete) String() string {
 func (*Delete) ProtoMessage() {}
 
 func (x *Delete) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[30]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2334,7 +1695,7 @@ func (x *Delete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delete.ProtoReflect.Descriptor instead.
 func (*Delete) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{30}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Delete) GetHasWaited() bool {
@@ -2354,7 +1715,7 @@ type DropIdle struct {
 
 func (x *DropIdle) Reset() {
 	*x = DropIdle{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[31]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2366,7 +1727,7 @@ func (x *DropIdle) String() string {
 func (*DropIdle) ProtoMessage() {}
 
 func (x *DropIdle) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[31]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2379,7 +1740,7 @@ func (x *DropIdle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropIdle.ProtoReflect.Descriptor instead.
 func (*DropIdle) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{31}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *DropIdle) GetIdleSinceMs() int64 {
@@ -2399,7 +1760,7 @@ type Expire struct {
 
 func (x *Expire) Reset() {
 	*x = Expire{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[32]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2411,7 +1772,7 @@ func (x *Expire) String() string {
 func (*Expire) ProtoMessage() {}
 
 func (x *Expire) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[32]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2424,7 +1785,7 @@ func (x *Expire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Expire.ProtoReflect.Descriptor instead.
 func (*Expire) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{32}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Expire) GetMember() string {
@@ -2443,7 +1804,7 @@ type PhaseOver struct {
 
 func (x *PhaseOver) Reset() {
 	*x = PhaseOver{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[33]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2455,7 +1816,7 @@ func (x *PhaseOver) String() string {
 func (*PhaseOver) ProtoMessage() {}
 
 func (x *PhaseOver) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[33]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2468,7 +1829,7 @@ func (x *PhaseOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PhaseOver.ProtoReflect.Descriptor instead.
 func (*PhaseOver) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{33}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{28}
 }
 
 type RetentionOver struct {
@@ -2479,7 +1840,7 @@ type RetentionOver struct {
 
 func (x *RetentionOver) Reset() {
 	*x = RetentionOver{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[34]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2491,7 +1852,7 @@ func (x *RetentionOver) String() string {
 func (*RetentionOver) ProtoMessage() {}
 
 func (x *RetentionOver) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[34]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2504,7 +1865,7 @@ func (x *RetentionOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionOver.ProtoReflect.Descriptor instead.
 func (*RetentionOver) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{34}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{29}
 }
 
 // Answer is the answer to every message.
@@ -2547,7 +1908,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[35]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2559,7 +1920,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[35]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2572,7 +1933,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{35}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Answer) GetCode() int32 {
@@ -2743,7 +2104,7 @@ type MemberView struct {
 
 func (x *MemberView) Reset() {
 	*x = MemberView{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[36]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2755,7 +2116,7 @@ func (x *MemberView) String() string {
 func (*MemberView) ProtoMessage() {}
 
 func (x *MemberView) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[36]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2768,7 +2129,7 @@ func (x *MemberView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberView.ProtoReflect.Descriptor instead.
 func (*MemberView) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{36}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *MemberView) GetId() string {
@@ -2825,7 +2186,7 @@ type Admit struct {
 
 func (x *Admit) Reset() {
 	*x = Admit{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[37]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2837,7 +2198,7 @@ func (x *Admit) String() string {
 func (*Admit) ProtoMessage() {}
 
 func (x *Admit) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[37]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2850,7 +2211,7 @@ func (x *Admit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Admit.ProtoReflect.Descriptor instead.
 func (*Admit) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{37}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Admit) GetGroup() string {
@@ -2885,7 +2246,7 @@ type Renew struct {
 
 func (x *Renew) Reset() {
 	*x = Renew{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[38]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2897,7 +2258,7 @@ func (x *Renew) String() string {
 func (*Renew) ProtoMessage() {}
 
 func (x *Renew) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[38]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2910,7 +2271,7 @@ func (x *Renew) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Renew.ProtoReflect.Descriptor instead.
 func (*Renew) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{38}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Renew) GetGroup() string {
@@ -2940,7 +2301,7 @@ type ReadTrends struct {
 
 func (x *ReadTrends) Reset() {
 	*x = ReadTrends{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[39]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2952,7 +2313,7 @@ func (x *ReadTrends) String() string {
 func (*ReadTrends) ProtoMessage() {}
 
 func (x *ReadTrends) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[39]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2965,7 +2326,7 @@ func (x *ReadTrends) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadTrends.ProtoReflect.Descriptor instead.
 func (*ReadTrends) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{39}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ReadTrends) GetGroup() string {
@@ -3000,7 +2361,7 @@ type Trend struct {
 
 func (x *Trend) Reset() {
 	*x = Trend{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[40]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3012,7 +2373,7 @@ func (x *Trend) String() string {
 func (*Trend) ProtoMessage() {}
 
 func (x *Trend) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[40]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3025,7 +2386,7 @@ func (x *Trend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trend.ProtoReflect.Descriptor instead.
 func (*Trend) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{40}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Trend) GetGroup() string {
@@ -3080,7 +2441,7 @@ type LagSample struct {
 
 func (x *LagSample) Reset() {
 	*x = LagSample{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[41]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3092,7 +2453,7 @@ func (x *LagSample) String() string {
 func (*LagSample) ProtoMessage() {}
 
 func (x *LagSample) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[41]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3105,7 +2466,7 @@ func (x *LagSample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LagSample.ProtoReflect.Descriptor instead.
 func (*LagSample) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{41}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *LagSample) GetAtMs() int64 {
@@ -3126,75 +2487,7 @@ var File_node_internal_kafka_kafkagroups_groupspb_groups_proto protoreflect.File
 
 const file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\n" +
-	"5node/internal/kafka/kafkagroups/groupspb/groups.proto\x12\x15rivven.kafkagroups.v1\"\xdd\x04\n" +
-	"\x05Group\x12\x16\n" +
-	"\x06format\x18\x01 \x01(\rR\x06format\x122\n" +
-	"\x05phase\x18\x02 \x01(\x0e2\x1c.rivven.kafkagroups.v1.PhaseR\x05phase\x12\x1e\n" +
-	"\n" +
-	"generation\x18\x03 \x01(\x05R\n" +
-	"generation\x12#\n" +
-	"\rprotocol_type\x18\x04 \x01(\tR\fprotocolType\x12\x1a\n" +
-	"\bprotocol\x18\x05 \x01(\tR\bprotocol\x12\x16\n" +
-	"\x06leader\x18\x06 \x01(\tR\x06leader\x127\n" +
-	"\amembers\x18\a \x03(\v2\x1d.rivven.kafkagroups.v1.MemberR\amembers\x12C\n" +
-	"\vinvitations\x18\b \x03(\v2!.rivven.kafkagroups.v1.InvitationR\vinvitations\x12\x14\n" +
-	"\x05owner\x18\t \x01(\tR\x05owner\x12\x18\n" +
-	"\acluster\x18\n" +
-	" \x01(\tR\acluster\x12\x1d\n" +
-	"\n" +
-	"last_epoch\x18\v \x01(\x05R\tlastEpoch\x12I\n" +
-	"\rsubscriptions\x18\f \x03(\v2#.rivven.kafkagroups.v1.SubscriptionR\rsubscriptions\x124\n" +
-	"\x06tables\x18\r \x03(\v2\x1c.rivven.kafkagroups.v1.TableR\x06tables\x12\x1d\n" +
-	"\n" +
-	"known_loss\x18\x0e \x01(\x04R\tknownLoss\x12\"\n" +
-	"\ridle_since_ms\x18\x0f \x01(\x03R\vidleSinceMs\"\xc8\x01\n" +
-	"\fSubscription\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +
-	"\x05names\x18\x02 \x03(\tR\x05names\x12\x18\n" +
-	"\apattern\x18\x03 \x01(\tR\apattern\x12\x1a\n" +
-	"\bassignor\x18\x04 \x01(\tR\bassignor\x12\x12\n" +
-	"\x04role\x18\x05 \x01(\tR\x04role\x12\x1f\n" +
-	"\vtopics_hash\x18\x06 \x01(\x06R\n" +
-	"topicsHash\x12%\n" +
-	"\x0emetadata_index\x18\a \x01(\x04R\rmetadataIndex\"\xbc\x01\n" +
-	"\x05Table\x12\x14\n" +
-	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x19\n" +
-	"\btopic_id\x18\x02 \x01(\tR\atopicId\x12\x1b\n" +
-	"\twanted_by\x18\x03 \x03(\x06R\bwantedBy\x12\x16\n" +
-	"\x06target\x18\x04 \x03(\x05R\x06target\x12\x16\n" +
-	"\x06holder\x18\x05 \x03(\x05R\x06holder\x12\x14\n" +
-	"\x05since\x18\x06 \x03(\x05R\x05since\x12\x1f\n" +
-	"\vis_revoking\x18\a \x03(\bR\n" +
-	"isRevoking\"\xeb\x03\n" +
-	"\x06Member\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
-	"\binstance\x18\x02 \x01(\tR\binstance\x12\x16\n" +
-	"\x06client\x18\x03 \x01(\tR\x06client\x12\x12\n" +
-	"\x04host\x18\x04 \x01(\tR\x04host\x12\x1d\n" +
-	"\n" +
-	"session_ms\x18\x05 \x01(\x05R\tsessionMs\x12!\n" +
-	"\frebalance_ms\x18\x06 \x01(\x05R\vrebalanceMs\x12\x1c\n" +
-	"\tprotocols\x18\a \x03(\tR\tprotocols\x12\x14\n" +
-	"\x05bytes\x18\b \x01(\x05R\x05bytes\x12\"\n" +
-	"\fsubscription\x18\t \x01(\x06R\fsubscription\x12\x1f\n" +
-	"\vanswered_ms\x18\n" +
-	" \x01(\x03R\n" +
-	"answeredMs\x12\x1d\n" +
-	"\n" +
-	"join_token\x18\v \x01(\tR\tjoinToken\x12\x1d\n" +
-	"\n" +
-	"sync_token\x18\f \x01(\tR\tsyncToken\x12\x12\n" +
-	"\x04seat\x18\r \x01(\x05R\x04seat\x12\x14\n" +
-	"\x05epoch\x18\x0e \x01(\x05R\x05epoch\x12%\n" +
-	"\x0eprevious_epoch\x18\x0f \x01(\x05R\rpreviousEpoch\x12\x1d\n" +
-	"\n" +
-	"join_epoch\x18\x10 \x01(\x05R\tjoinEpoch\x12 \n" +
-	"\frevoke_by_ms\x18\x11 \x01(\x03R\n" +
-	"revokeByMs\"7\n" +
-	"\n" +
-	"Invitation\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\x12\x19\n" +
-	"\buntil_ms\x18\x02 \x01(\x03R\auntilMs\"+\n" +
+	"5node/internal/kafka/kafkagroups/groupspb/groups.proto\x12\x15rivven.kafkagroups.v1\x1a4node/internal/kafka/kafkagroups/groupspb/state.proto\"+\n" +
 	"\bMetadata\x12\x1f\n" +
 	"\vby_protocol\x18\x01 \x03(\fR\n" +
 	"byProtocol\"8\n" +
@@ -3314,10 +2607,11 @@ const file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\x06topics\x18\x01 \x03(\v2#.rivven.kafkagroups.v1.TopicOffsetsR\x06topics\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x18\n" +
 	"\apadding\x18\x03 \x01(\fR\apadding\x12#\n" +
-	"\rplain_commits\x18\x04 \x01(\x04R\fplainCommits\"9\n" +
+	"\rplain_commits\x18\x04 \x01(\x04R\fplainCommits\"O\n" +
 	"\vReadOffsets\x12\x16\n" +
 	"\x06topics\x18\x01 \x03(\tR\x06topics\x12\x12\n" +
-	"\x04from\x18\x02 \x01(\tR\x04from\">\n" +
+	"\x04from\x18\x02 \x01(\tR\x04from\x12\x14\n" +
+	"\x05names\x18\x03 \x03(\tR\x05names\">\n" +
 	"\vForgetTopic\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\tR\atopicId\"n\n" +
@@ -3402,12 +2696,7 @@ const file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\asamples\x18\x06 \x03(\v2 .rivven.kafkagroups.v1.LagSampleR\asamples\"2\n" +
 	"\tLagSample\x12\x13\n" +
 	"\x05at_ms\x18\x01 \x01(\x03R\x04atMs\x12\x10\n" +
-	"\x03lag\x18\x02 \x01(\x04R\x03lag*P\n" +
-	"\x05Phase\x12\x0f\n" +
-	"\vPHASE_EMPTY\x10\x00\x12\x11\n" +
-	"\rPHASE_JOINING\x10\x01\x12\x11\n" +
-	"\rPHASE_SYNCING\x10\x02\x12\x10\n" +
-	"\fPHASE_STABLE\x10\x03BMZKgithub.com/hupe1980/rivven-cluster/node/internal/kafka/kafkagroups/groupspbb\x06proto3"
+	"\x03lag\x18\x02 \x01(\x04R\x03lagBMZKgithub.com/hupe1980/rivven-cluster/node/internal/kafka/kafkagroups/groupspbb\x06proto3"
 
 var (
 	file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescOnce sync.Once
@@ -3421,93 +2710,85 @@ func file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP() []
 	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescData
 }
 
-var file_node_internal_kafka_kafkagroups_groupspb_groups_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
+var file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
 var file_node_internal_kafka_kafkagroups_groupspb_groups_proto_goTypes = []any{
-	(Phase)(0),                   // 0: rivven.kafkagroups.v1.Phase
-	(*Group)(nil),                // 1: rivven.kafkagroups.v1.Group
-	(*Subscription)(nil),         // 2: rivven.kafkagroups.v1.Subscription
-	(*Table)(nil),                // 3: rivven.kafkagroups.v1.Table
-	(*Member)(nil),               // 4: rivven.kafkagroups.v1.Member
-	(*Invitation)(nil),           // 5: rivven.kafkagroups.v1.Invitation
-	(*Metadata)(nil),             // 6: rivven.kafkagroups.v1.Metadata
-	(*Assignment)(nil),           // 7: rivven.kafkagroups.v1.Assignment
-	(*StoredOffset)(nil),         // 8: rivven.kafkagroups.v1.StoredOffset
-	(*Order)(nil),                // 9: rivven.kafkagroups.v1.Order
-	(*TopicOffsets)(nil),         // 10: rivven.kafkagroups.v1.TopicOffsets
-	(*Offset)(nil),               // 11: rivven.kafkagroups.v1.Offset
-	(*Caller)(nil),               // 12: rivven.kafkagroups.v1.Caller
-	(*Join)(nil),                 // 13: rivven.kafkagroups.v1.Join
-	(*Sync)(nil),                 // 14: rivven.kafkagroups.v1.Sync
-	(*Heartbeat)(nil),            // 15: rivven.kafkagroups.v1.Heartbeat
-	(*ConsumerHeartbeat)(nil),    // 16: rivven.kafkagroups.v1.ConsumerHeartbeat
-	(*TopicNames)(nil),           // 17: rivven.kafkagroups.v1.TopicNames
-	(*PartitionList)(nil),        // 18: rivven.kafkagroups.v1.PartitionList
-	(*Resolution)(nil),           // 19: rivven.kafkagroups.v1.Resolution
-	(*Topic)(nil),                // 20: rivven.kafkagroups.v1.Topic
-	(*Leave)(nil),                // 21: rivven.kafkagroups.v1.Leave
-	(*Commit)(nil),               // 22: rivven.kafkagroups.v1.Commit
-	(*Mark)(nil),                 // 23: rivven.kafkagroups.v1.Mark
-	(*CheckCommit)(nil),          // 24: rivven.kafkagroups.v1.CheckCommit
-	(*TransactionalOffsets)(nil), // 25: rivven.kafkagroups.v1.TransactionalOffsets
-	(*ReadOffsets)(nil),          // 26: rivven.kafkagroups.v1.ReadOffsets
-	(*ForgetTopic)(nil),          // 27: rivven.kafkagroups.v1.ForgetTopic
-	(*DeleteOffsets)(nil),        // 28: rivven.kafkagroups.v1.DeleteOffsets
-	(*TopicPartitions)(nil),      // 29: rivven.kafkagroups.v1.TopicPartitions
-	(*Describe)(nil),             // 30: rivven.kafkagroups.v1.Describe
-	(*Delete)(nil),               // 31: rivven.kafkagroups.v1.Delete
-	(*DropIdle)(nil),             // 32: rivven.kafkagroups.v1.DropIdle
-	(*Expire)(nil),               // 33: rivven.kafkagroups.v1.Expire
-	(*PhaseOver)(nil),            // 34: rivven.kafkagroups.v1.PhaseOver
-	(*RetentionOver)(nil),        // 35: rivven.kafkagroups.v1.RetentionOver
-	(*Answer)(nil),               // 36: rivven.kafkagroups.v1.Answer
-	(*MemberView)(nil),           // 37: rivven.kafkagroups.v1.MemberView
-	(*Admit)(nil),                // 38: rivven.kafkagroups.v1.Admit
-	(*Renew)(nil),                // 39: rivven.kafkagroups.v1.Renew
-	(*ReadTrends)(nil),           // 40: rivven.kafkagroups.v1.ReadTrends
-	(*Trend)(nil),                // 41: rivven.kafkagroups.v1.Trend
-	(*LagSample)(nil),            // 42: rivven.kafkagroups.v1.LagSample
+	(*Metadata)(nil),             // 0: rivven.kafkagroups.v1.Metadata
+	(*Assignment)(nil),           // 1: rivven.kafkagroups.v1.Assignment
+	(*StoredOffset)(nil),         // 2: rivven.kafkagroups.v1.StoredOffset
+	(*Order)(nil),                // 3: rivven.kafkagroups.v1.Order
+	(*TopicOffsets)(nil),         // 4: rivven.kafkagroups.v1.TopicOffsets
+	(*Offset)(nil),               // 5: rivven.kafkagroups.v1.Offset
+	(*Caller)(nil),               // 6: rivven.kafkagroups.v1.Caller
+	(*Join)(nil),                 // 7: rivven.kafkagroups.v1.Join
+	(*Sync)(nil),                 // 8: rivven.kafkagroups.v1.Sync
+	(*Heartbeat)(nil),            // 9: rivven.kafkagroups.v1.Heartbeat
+	(*ConsumerHeartbeat)(nil),    // 10: rivven.kafkagroups.v1.ConsumerHeartbeat
+	(*TopicNames)(nil),           // 11: rivven.kafkagroups.v1.TopicNames
+	(*PartitionList)(nil),        // 12: rivven.kafkagroups.v1.PartitionList
+	(*Resolution)(nil),           // 13: rivven.kafkagroups.v1.Resolution
+	(*Topic)(nil),                // 14: rivven.kafkagroups.v1.Topic
+	(*Leave)(nil),                // 15: rivven.kafkagroups.v1.Leave
+	(*Commit)(nil),               // 16: rivven.kafkagroups.v1.Commit
+	(*Mark)(nil),                 // 17: rivven.kafkagroups.v1.Mark
+	(*CheckCommit)(nil),          // 18: rivven.kafkagroups.v1.CheckCommit
+	(*TransactionalOffsets)(nil), // 19: rivven.kafkagroups.v1.TransactionalOffsets
+	(*ReadOffsets)(nil),          // 20: rivven.kafkagroups.v1.ReadOffsets
+	(*ForgetTopic)(nil),          // 21: rivven.kafkagroups.v1.ForgetTopic
+	(*DeleteOffsets)(nil),        // 22: rivven.kafkagroups.v1.DeleteOffsets
+	(*TopicPartitions)(nil),      // 23: rivven.kafkagroups.v1.TopicPartitions
+	(*Describe)(nil),             // 24: rivven.kafkagroups.v1.Describe
+	(*Delete)(nil),               // 25: rivven.kafkagroups.v1.Delete
+	(*DropIdle)(nil),             // 26: rivven.kafkagroups.v1.DropIdle
+	(*Expire)(nil),               // 27: rivven.kafkagroups.v1.Expire
+	(*PhaseOver)(nil),            // 28: rivven.kafkagroups.v1.PhaseOver
+	(*RetentionOver)(nil),        // 29: rivven.kafkagroups.v1.RetentionOver
+	(*Answer)(nil),               // 30: rivven.kafkagroups.v1.Answer
+	(*MemberView)(nil),           // 31: rivven.kafkagroups.v1.MemberView
+	(*Admit)(nil),                // 32: rivven.kafkagroups.v1.Admit
+	(*Renew)(nil),                // 33: rivven.kafkagroups.v1.Renew
+	(*ReadTrends)(nil),           // 34: rivven.kafkagroups.v1.ReadTrends
+	(*Trend)(nil),                // 35: rivven.kafkagroups.v1.Trend
+	(*LagSample)(nil),            // 36: rivven.kafkagroups.v1.LagSample
+	(*Member)(nil),               // 37: rivven.kafkagroups.v1.Member
+	(Phase)(0),                   // 38: rivven.kafkagroups.v1.Phase
+	(*Subscription)(nil),         // 39: rivven.kafkagroups.v1.Subscription
+	(*Group)(nil),                // 40: rivven.kafkagroups.v1.Group
 }
 var file_node_internal_kafka_kafkagroups_groupspb_groups_proto_depIdxs = []int32{
-	0,  // 0: rivven.kafkagroups.v1.Group.phase:type_name -> rivven.kafkagroups.v1.Phase
-	4,  // 1: rivven.kafkagroups.v1.Group.members:type_name -> rivven.kafkagroups.v1.Member
-	5,  // 2: rivven.kafkagroups.v1.Group.invitations:type_name -> rivven.kafkagroups.v1.Invitation
-	2,  // 3: rivven.kafkagroups.v1.Group.subscriptions:type_name -> rivven.kafkagroups.v1.Subscription
-	3,  // 4: rivven.kafkagroups.v1.Group.tables:type_name -> rivven.kafkagroups.v1.Table
-	9,  // 5: rivven.kafkagroups.v1.StoredOffset.order:type_name -> rivven.kafkagroups.v1.Order
-	11, // 6: rivven.kafkagroups.v1.TopicOffsets.offsets:type_name -> rivven.kafkagroups.v1.Offset
-	9,  // 7: rivven.kafkagroups.v1.Offset.order:type_name -> rivven.kafkagroups.v1.Order
-	4,  // 8: rivven.kafkagroups.v1.Join.member:type_name -> rivven.kafkagroups.v1.Member
-	6,  // 9: rivven.kafkagroups.v1.Join.metadata:type_name -> rivven.kafkagroups.v1.Metadata
-	12, // 10: rivven.kafkagroups.v1.Sync.caller:type_name -> rivven.kafkagroups.v1.Caller
-	7,  // 11: rivven.kafkagroups.v1.Sync.assignments:type_name -> rivven.kafkagroups.v1.Assignment
-	12, // 12: rivven.kafkagroups.v1.Heartbeat.caller:type_name -> rivven.kafkagroups.v1.Caller
-	12, // 13: rivven.kafkagroups.v1.ConsumerHeartbeat.caller:type_name -> rivven.kafkagroups.v1.Caller
-	17, // 14: rivven.kafkagroups.v1.ConsumerHeartbeat.names:type_name -> rivven.kafkagroups.v1.TopicNames
-	18, // 15: rivven.kafkagroups.v1.ConsumerHeartbeat.owned:type_name -> rivven.kafkagroups.v1.PartitionList
-	19, // 16: rivven.kafkagroups.v1.ConsumerHeartbeat.resolution:type_name -> rivven.kafkagroups.v1.Resolution
-	29, // 17: rivven.kafkagroups.v1.PartitionList.topics:type_name -> rivven.kafkagroups.v1.TopicPartitions
-	20, // 18: rivven.kafkagroups.v1.Resolution.topics:type_name -> rivven.kafkagroups.v1.Topic
-	12, // 19: rivven.kafkagroups.v1.Leave.members:type_name -> rivven.kafkagroups.v1.Caller
-	12, // 20: rivven.kafkagroups.v1.Commit.caller:type_name -> rivven.kafkagroups.v1.Caller
-	10, // 21: rivven.kafkagroups.v1.Commit.topics:type_name -> rivven.kafkagroups.v1.TopicOffsets
-	12, // 22: rivven.kafkagroups.v1.CheckCommit.caller:type_name -> rivven.kafkagroups.v1.Caller
-	10, // 23: rivven.kafkagroups.v1.CheckCommit.topics:type_name -> rivven.kafkagroups.v1.TopicOffsets
-	10, // 24: rivven.kafkagroups.v1.TransactionalOffsets.topics:type_name -> rivven.kafkagroups.v1.TopicOffsets
-	29, // 25: rivven.kafkagroups.v1.DeleteOffsets.topics:type_name -> rivven.kafkagroups.v1.TopicPartitions
-	0,  // 26: rivven.kafkagroups.v1.Answer.phase:type_name -> rivven.kafkagroups.v1.Phase
-	37, // 27: rivven.kafkagroups.v1.Answer.members:type_name -> rivven.kafkagroups.v1.MemberView
-	10, // 28: rivven.kafkagroups.v1.Answer.topics:type_name -> rivven.kafkagroups.v1.TopicOffsets
-	2,  // 29: rivven.kafkagroups.v1.Answer.subscription:type_name -> rivven.kafkagroups.v1.Subscription
-	29, // 30: rivven.kafkagroups.v1.Answer.assigned:type_name -> rivven.kafkagroups.v1.TopicPartitions
-	1,  // 31: rivven.kafkagroups.v1.Answer.consumer_group:type_name -> rivven.kafkagroups.v1.Group
-	41, // 32: rivven.kafkagroups.v1.Answer.trends:type_name -> rivven.kafkagroups.v1.Trend
-	42, // 33: rivven.kafkagroups.v1.Trend.samples:type_name -> rivven.kafkagroups.v1.LagSample
-	34, // [34:34] is the sub-list for method output_type
-	34, // [34:34] is the sub-list for method input_type
-	34, // [34:34] is the sub-list for extension type_name
-	34, // [34:34] is the sub-list for extension extendee
-	0,  // [0:34] is the sub-list for field type_name
+	3,  // 0: rivven.kafkagroups.v1.StoredOffset.order:type_name -> rivven.kafkagroups.v1.Order
+	5,  // 1: rivven.kafkagroups.v1.TopicOffsets.offsets:type_name -> rivven.kafkagroups.v1.Offset
+	3,  // 2: rivven.kafkagroups.v1.Offset.order:type_name -> rivven.kafkagroups.v1.Order
+	37, // 3: rivven.kafkagroups.v1.Join.member:type_name -> rivven.kafkagroups.v1.Member
+	0,  // 4: rivven.kafkagroups.v1.Join.metadata:type_name -> rivven.kafkagroups.v1.Metadata
+	6,  // 5: rivven.kafkagroups.v1.Sync.caller:type_name -> rivven.kafkagroups.v1.Caller
+	1,  // 6: rivven.kafkagroups.v1.Sync.assignments:type_name -> rivven.kafkagroups.v1.Assignment
+	6,  // 7: rivven.kafkagroups.v1.Heartbeat.caller:type_name -> rivven.kafkagroups.v1.Caller
+	6,  // 8: rivven.kafkagroups.v1.ConsumerHeartbeat.caller:type_name -> rivven.kafkagroups.v1.Caller
+	11, // 9: rivven.kafkagroups.v1.ConsumerHeartbeat.names:type_name -> rivven.kafkagroups.v1.TopicNames
+	12, // 10: rivven.kafkagroups.v1.ConsumerHeartbeat.owned:type_name -> rivven.kafkagroups.v1.PartitionList
+	13, // 11: rivven.kafkagroups.v1.ConsumerHeartbeat.resolution:type_name -> rivven.kafkagroups.v1.Resolution
+	23, // 12: rivven.kafkagroups.v1.PartitionList.topics:type_name -> rivven.kafkagroups.v1.TopicPartitions
+	14, // 13: rivven.kafkagroups.v1.Resolution.topics:type_name -> rivven.kafkagroups.v1.Topic
+	6,  // 14: rivven.kafkagroups.v1.Leave.members:type_name -> rivven.kafkagroups.v1.Caller
+	6,  // 15: rivven.kafkagroups.v1.Commit.caller:type_name -> rivven.kafkagroups.v1.Caller
+	4,  // 16: rivven.kafkagroups.v1.Commit.topics:type_name -> rivven.kafkagroups.v1.TopicOffsets
+	6,  // 17: rivven.kafkagroups.v1.CheckCommit.caller:type_name -> rivven.kafkagroups.v1.Caller
+	4,  // 18: rivven.kafkagroups.v1.CheckCommit.topics:type_name -> rivven.kafkagroups.v1.TopicOffsets
+	4,  // 19: rivven.kafkagroups.v1.TransactionalOffsets.topics:type_name -> rivven.kafkagroups.v1.TopicOffsets
+	23, // 20: rivven.kafkagroups.v1.DeleteOffsets.topics:type_name -> rivven.kafkagroups.v1.TopicPartitions
+	38, // 21: rivven.kafkagroups.v1.Answer.phase:type_name -> rivven.kafkagroups.v1.Phase
+	31, // 22: rivven.kafkagroups.v1.Answer.members:type_name -> rivven.kafkagroups.v1.MemberView
+	4,  // 23: rivven.kafkagroups.v1.Answer.topics:type_name -> rivven.kafkagroups.v1.TopicOffsets
+	39, // 24: rivven.kafkagroups.v1.Answer.subscription:type_name -> rivven.kafkagroups.v1.Subscription
+	23, // 25: rivven.kafkagroups.v1.Answer.assigned:type_name -> rivven.kafkagroups.v1.TopicPartitions
+	40, // 26: rivven.kafkagroups.v1.Answer.consumer_group:type_name -> rivven.kafkagroups.v1.Group
+	35, // 27: rivven.kafkagroups.v1.Answer.trends:type_name -> rivven.kafkagroups.v1.Trend
+	36, // 28: rivven.kafkagroups.v1.Trend.samples:type_name -> rivven.kafkagroups.v1.LagSample
+	29, // [29:29] is the sub-list for method output_type
+	29, // [29:29] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_node_internal_kafka_kafkagroups_groupspb_groups_proto_init() }
@@ -3515,20 +2796,20 @@ func file_node_internal_kafka_kafkagroups_groupspb_groups_proto_init() {
 	if File_node_internal_kafka_kafkagroups_groupspb_groups_proto != nil {
 		return
 	}
-	file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[15].OneofWrappers = []any{}
+	file_node_internal_kafka_kafkagroups_groupspb_state_proto_init()
+	file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[10].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDesc), len(file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   42,
+			NumEnums:      0,
+			NumMessages:   37,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
 		GoTypes:           file_node_internal_kafka_kafkagroups_groupspb_groups_proto_goTypes,
 		DependencyIndexes: file_node_internal_kafka_kafkagroups_groupspb_groups_proto_depIdxs,
-		EnumInfos:         file_node_internal_kafka_kafkagroups_groupspb_groups_proto_enumTypes,
 		MessageInfos:      file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes,
 	}.Build()
 	File_node_internal_kafka_kafkagroups_groupspb_groups_proto = out.File

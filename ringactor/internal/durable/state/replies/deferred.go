@@ -96,6 +96,9 @@ func Postponed(tx *store.Tx, key string) (all []*OpenRequest) {
 
 // HasTooManyDeferred reports whether a key has deferred more than MaxDeferredPerKey replies, not counting its postponed messages.
 func HasTooManyDeferred(tx *store.Tx, key string) bool {
+	if Deferred.Len(tx) <= MaxDeferredPerKey { // counting takes as long as the key has deferred replies
+		return false
+	}
 	excess := CountDeferred(tx, key) - MaxDeferredPerKey
 	return excess > 0 && excess > len(Postponed(tx, key))
 }
