@@ -34,6 +34,9 @@ func (h *Handlers) ConsumerGroupHeartbeat(c *wire.Call, r *kmsg.ConsumerGroupHea
 		out.ErrorCode, out.ErrorMessage = groupCode(err), errcode.Message(err)
 		return
 	}
+	if r.MemberEpoch > kafkagroups.JoinEpoch {
+		h.waves.await()
+	}
 	resolve := func(s *groupspb.Subscription) *groupspb.Resolution {
 		view := h.Brokers.Current()
 		return h.resolutions.resolve(s, view.StateIndex, view.State)

@@ -30,6 +30,7 @@ type Handlers struct {
 	safeOffsets safeOffsets
 	resolutions resolutions
 	dismissal   dismissal
+	waves       waves
 }
 
 // groupCode returns Kafka's code for the error of a request about a group. Whatever isn't a definite answer becomes

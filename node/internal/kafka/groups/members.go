@@ -100,10 +100,11 @@ func (h *Handlers) SyncGroup(c *wire.Call, r *kmsg.SyncGroupRequest, out *kmsg.S
 //
 // Kafka renews the member's session, and answers REBALANCE_IN_PROGRESS if the member has to join again.
 //
-// We do the same.
+// We do the same. On a busy node, it first waits a moment for other heartbeats (waves.go).
 func (h *Handlers) Heartbeat(c *wire.Call, r *kmsg.HeartbeatRequest, out *kmsg.HeartbeatResponse) {
 	err := checkGroup(c, r.Group)
 	if err == nil {
+		h.waves.await()
 		err = h.Client.Heartbeat(c.Ctx, r.Group, h.callerOf(r.MemberID, r.InstanceID, r.Generation))
 	}
 	out.ErrorCode = groupCode(err)
