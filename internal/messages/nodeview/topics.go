@@ -20,6 +20,13 @@ type ReadTopics struct {
 	Timeout time.Duration
 }
 
+// ConfirmTopics asks for the node's copy of the metadata, once that has all that the majority had committed before the
+// request. There may be no answer if the copy doesn't catch up in time.
+type ConfirmTopics struct{ Timeout time.Duration }
+
+// IgnoreDeadLetterLogging keeps protoactor quiet while no node runs.
+func (*ConfirmTopics) IgnoreDeadLetterLogging() {}
+
 // WriteTopics applies a command to the metadata at most once, provided that all nodes have its feature level.
 type WriteTopics struct {
 	Command proto.Message
@@ -44,7 +51,7 @@ type LevelFixed struct{ Level uint32 }
 // AwaitKinds is like [AwaitTopics], but waits for a change of the kinds, their partitions or the nodes.
 type AwaitKinds[S any] struct{ Seen *S }
 
-// TopicsAnswer answers all four.
+// TopicsAnswer answers all five.
 type TopicsAnswer[S any] struct {
 	// Err matches an error of package partition.
 	Err error

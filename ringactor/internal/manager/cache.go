@@ -65,6 +65,7 @@ func (c *metadataCache) onState(ctx actor.Context, index uint64, view any) {
 	changed := !c.loaded || !state.SameTable(c.state)
 	c.state, c.index, c.loaded, c.loading = state, index, true, index < c.minIndex
 	c.m.view.publish(changed)
+	c.m.clients.answerConfirmations(ctx)
 	if changed {
 		c.m.onTableChanged(ctx)
 	}

@@ -36,6 +36,7 @@ type topicClients struct {
 	calls    int
 
 	ofTopics, ofKinds watchers
+	confirmations     []confirmation
 }
 
 // watchers wait for a part of the metadata to differ from that in seen, which they have all seen. Each watcher gets one
@@ -62,6 +63,8 @@ func (c *topicClients) receive(ctx actor.Context) {
 			a.MayBeStale = a.MayBeStale && msg.Stale
 			ctx.Send(sender, a)
 		})
+	case *nodeview.ConfirmTopics:
+		c.confirm(ctx, msg.Timeout)
 	case *nodeview.WriteTopics:
 		c.write(ctx, msg, answer)
 	case *nodeview.AwaitTopics[metadata.State]:
@@ -120,6 +123,7 @@ func (c *topicClients) onTableChanged(ctx actor.Context) {
 }
 
 func (c *topicClients) onTick(ctx actor.Context) {
+	c.answerConfirmations(ctx)
 	if c.m.ticks%int(nodeview.MaxTopicsWait/tickInterval) == 0 {
 		c.m.metrics.source.Gauge("rivven_ring_topic_watchers", "Watchers that wait for a change of the topics; at most 4,096.").Set(float64(len(c.ofTopics.pids)))
 		c.m.metrics.source.Gauge("rivven_ring_owner_watchers", "Subscribers that wait for a change of the owners of partitions; at most 4,096, and further ones poll.").Set(float64(len(c.ofKinds.pids)))

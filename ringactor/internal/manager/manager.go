@@ -130,7 +130,8 @@ func (m *manager) Receive(ctx actor.Context) {
 	case *requestRetry:
 		m.requests.send(ctx, msg.request)
 
-	case *nodeview.ReadTopics, *nodeview.WriteTopics, *nodeview.AwaitTopics[metadata.State], *nodeview.AwaitKinds[metadata.State], *topicview.Refresh, *clientRetry:
+	case *nodeview.ReadTopics, *nodeview.ConfirmTopics, *nodeview.WriteTopics, *nodeview.AwaitTopics[metadata.State],
+		*nodeview.AwaitKinds[metadata.State], *topicview.Refresh, *clientRetry:
 		m.clients.receive(ctx)
 
 	// Events of the groups that this node leads.

@@ -97,7 +97,7 @@ func (h *Handlers) alterTopic(ctx context.Context, c *wire.Call, a alteration, o
 			return err
 		}
 	}
-	d, err := h.Topics.Describe(ctx, a.ResourceName)
+	d, _, err := h.Topics.Outline(ctx, a.ResourceName)
 	if err != nil {
 		return err
 	}

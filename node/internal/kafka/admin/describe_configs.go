@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -70,8 +71,9 @@ type configsRequest struct {
 	*Handlers
 	*wire.Call
 	request *kmsg.DescribeConfigsRequest
-	reader  *cluster.FreshReader
-	room    configsRoom
+	// snapshot is called only for topics.
+	snapshot func() (cluster.Snapshot, error)
+	room     configsRoom
 	// lists lets topics with the same settings share their memory, because tools ask for all topics at once.
 	lists map[string][]config
 }
@@ -90,7 +92,8 @@ func (h *Handlers) DescribeConfigs(c *wire.Call, r *kmsg.DescribeConfigsRequest,
 	if err != nil {
 		return
 	}
-	d := &configsRequest{Handlers: h, Call: c, request: r, reader: h.Topics.NewFreshReader(), room: room, lists: map[string][]config{}}
+	d := &configsRequest{Handlers: h, Call: c, request: r, room: room, lists: map[string][]config{}}
+	d.snapshot = sync.OnceValues(func() (cluster.Snapshot, error) { return h.Topics.Latest(c.Ctx) })
 	for _, wanted := range r.Resources {
 		configs, err := d.configsOf(wanted)
 		out.Resources = append(out.Resources, kmsg.DescribeConfigsResponseResource{
@@ -114,11 +117,15 @@ func (d *configsRequest) configsOf(wanted kmsg.DescribeConfigsRequestResource) (
 	case d.room < 0:
 		return nil, errTooManyConfigs
 	case isTopic:
-		found, err := d.reader.Describe(d.Ctx, name)
+		s, err := d.snapshot()
 		if err != nil {
 			return nil, err
 		}
-		t := cluster.SettingsOf(found)
+		found, err := s.Log(name)
+		if err != nil {
+			return nil, err
+		}
+		t := cluster.SettingsOf(s.Outline(found))
 		return d.list(fmt.Sprintf("%#v", t), names, func() []config { return append(topicConfigs(t, d.inheritance()), ourConfigs(t, names)...) })
 	case wanted.ResourceType != kmsg.ConfigResourceTypeBroker:
 		return nil, errNoSettings

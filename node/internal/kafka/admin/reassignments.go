@@ -42,7 +42,7 @@ func (h *Handlers) ListReassignments(c *wire.Call, r *kmsg.ListPartitionReassign
 			wanted[topic.Key{Topic: t.Topic, Partition: uint32(p)}] = true
 		}
 	}
-	err := c.Reserve(h.Topics.CountPartitions(nil, true, c.MayDescribeTopic) * cluster.PartitionCost)
+	err := c.Reserve(h.Topics.CountPartitions(c.MayDescribeTopic) * cluster.PartitionCost)
 	if err == nil {
 		err = h.Topics.Each(c.Ctx, c, func(d topic.Description) {
 			t := kmsg.ListPartitionReassignmentsResponseTopic{Topic: d.Name}

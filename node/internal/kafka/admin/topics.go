@@ -99,15 +99,12 @@ func (h *Handlers) CreateWithDefaults(ctx context.Context, name string, partitio
 }
 
 func (h *Handlers) checkNameIsFree(ctx context.Context, name string) error {
-	if err := metadata.ValidTopicName(name); err != nil {
-		return errcode.Refuse(kerr.InvalidTopicException, "%v", err)
+	if err := cluster.CheckName(name); err != nil {
+		return err
 	}
-	_, err := h.Node.Topics().Describe(ctx, name)
-	switch {
-	case err == nil:
+	s, err := h.Topics.Confirmed(ctx)
+	if err == nil && s.HasTopic(name) {
 		return &partition.Error{Code: partition.CodeAlreadyExists, Message: fmt.Sprintf("topic %q already exists", name)}
-	case errors.Is(err, partition.ErrNotFound):
-		return nil
 	}
 	return err
 }
@@ -131,7 +128,7 @@ func checkPlacement(v *cluster.View, t kmsg.CreateTopicsRequestTopic, factor int
 // describeNew adds a new topic's id, size and settings to its answer.
 func (h *Handlers) describeNew(ctx context.Context, t newTopic, room *configsRoom, answer *kmsg.CreateTopicsResponseTopic) error {
 	if t.exists {
-		d, err := h.Topics.Describe(ctx, answer.Topic)
+		d, _, err := h.Topics.Outline(ctx, answer.Topic)
 		if err != nil {
 			return err
 		}
@@ -191,19 +188,19 @@ func (h *Handlers) namesByID(ctx context.Context, c *wire.Call, wanted []kmsg.De
 	if c.Principal.Role == "" {
 		return nil, c.Forbid(kerr.TopicAuthorizationFailed, "")
 	}
-	// Without the majority, eachTopic would use an old copy, and a client takes an unknown id for a topic that is gone.
-	if _, _, err := h.Node.Topics().List(ctx, topic.Page{Limit: 1}); err != nil {
-		return nil, err
-	}
-	if err := c.Reserve(h.Topics.CountPartitions(nil, true, c.MayDescribeTopic) * cluster.PartitionCost); err != nil {
+	s, err := h.Topics.Confirmed(ctx) // an old copy won't do, because a client takes an unknown id for a topic that is gone
+	if err != nil {
 		return nil, err
 	}
 	names := map[[16]byte]string{}
-	return names, h.Topics.Each(c.Ctx, c, func(d topic.Description) { names[cluster.UUIDOf(d.ID)] = d.Name })
+	for t := range s.Logs(c) {
+		names[[16]byte(t.Id)] = t.Name
+	}
+	return names, nil
 }
 
 func (h *Handlers) deleteByName(ctx context.Context, answer *kmsg.DeleteTopicsResponseTopic) error {
-	d, err := h.Topics.Describe(ctx, *answer.Topic) // it must not reach a hidden topic
+	d, _, err := h.Topics.Outline(ctx, *answer.Topic) // it must not reach a hidden topic
 	if err != nil {
 		return unknownIfInvalid(err)
 	}
@@ -253,11 +250,11 @@ func (h *Handlers) CreatePartitions(c *wire.Call, r *kmsg.CreatePartitionsReques
 			if err := checkOnce(t); err != nil {
 				return err
 			}
-			switch d, err := h.Topics.Describe(ctx, t.Topic); {
+			switch _, partitions, err := h.Topics.Outline(ctx, t.Topic); {
 			case err != nil:
 				return unknownIfInvalid(err)
-			case int(t.Count) <= len(d.Partitions) || t.Count > metadata.MaxPartitions:
-				return errcode.Refuse(kerr.InvalidPartitions, "the topic has %d partitions, and can only grow, up to %d", len(d.Partitions), metadata.MaxPartitions)
+			case int(t.Count) <= partitions || t.Count > metadata.MaxPartitions:
+				return errcode.Refuse(kerr.InvalidPartitions, "the topic has %d partitions, and can only grow, up to %d", partitions, metadata.MaxPartitions)
 			case len(t.Assignment) > 0:
 				return errAssignment
 			case r.ValidateOnly:

@@ -46,10 +46,8 @@ type Brokers struct {
 	isWithdrawn bool
 	// exited has the generations of nodes whose processes have ended, which the membership learns only seconds later.
 	exited map[uint64]uint64
-	// state is the node's copy of the metadata, and isOutOfTouch means that the node hears nothing from the majority.
-	state        metadata.State
-	stateIndex   uint64
-	isOutOfTouch bool
+	// copy is the node's copy of the metadata, or nil at first.
+	copy *metadataCopy
 	// sharesAddress means that another node has had the same address for a listener. It stays set while the others restart.
 	sharesAddress [len(addressTags)]bool
 }
@@ -127,11 +125,10 @@ type metadataRequest = nodeview.AwaitTopics[metadata.State]
 func (b *Brokers) awaitMetadata(ctx context.Context, system *actor.ActorSystem, request *metadataRequest) *metadataRequest {
 	for {
 		res, _ := live.AskWithin(ctx, system, system.NewLocalPID(actors.NameRing), request, 2*nodeview.MaxTopicsWait)
-		if answer, ok := res.(*nodeview.TopicsAnswer[metadata.State]); ok && answer.Err == nil && answer.State != nil {
+		if answer, ok := res.(*metadataCopy); ok && answer.Err == nil && answer.State != nil {
 			b.mu.Lock()
 			defer b.mu.Unlock()
-			b.state, b.stateIndex = *answer.State, answer.Index
-			b.isOutOfTouch = answer.MayBeStale
+			b.copy = answer
 			b.publish()
 			return &metadataRequest{Seen: answer.State, MayBeStale: answer.MayBeStale}
 		}
@@ -173,7 +170,11 @@ func (b *Brokers) publish() {
 // viewFor names only the members that have a listener with this index.
 func (b *Brokers) viewFor(listener int) *View {
 	own := b.addresses[listener]
-	v := &View{State: b.state, StateIndex: b.stateIndex, isUp: map[uint64]bool{}}
+	v := &View{copy: b.copy, isUp: map[uint64]bool{}}
+	if b.copy != nil {
+		v.State = *b.copy.State
+		v.StateIndex = b.copy.Index
+	}
 	v.Self, _ = brokerAt(BrokerID(b.self), own)
 	allShareAddress := true
 	for _, m := range b.members.Sorted() {
@@ -203,7 +204,7 @@ func (b *Brokers) viewFor(listener int) *View {
 	slices.Sort(v.patterns)
 	v.patterns = slices.Compact(v.patterns)
 	// A node that only lacks the metadata's majority goes on, because the others may lack it too, and logs work without it.
-	v.IsCutOff = b.isIsolated || b.isOutOfTouch && !v.reachesMostNodes()
+	v.IsCutOff = b.isIsolated || b.copy != nil && b.copy.MayBeStale && !v.reachesMostNodes()
 	v.IsShared = b.sharesAddress[listener] && allShareAddress
 	if v.IsShared {
 		v.Self.NodeID = SharedID

@@ -7,7 +7,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/errcode"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
@@ -16,9 +15,7 @@ import (
 const (
 	// lookupTimeout is how long a request waits for the metadata's majority to say whether a topic exists.
 	lookupTimeout = 2 * time.Second
-	// freshTimeout is how long Metadata waits for the majority, before it answers from this node's copy.
-	freshTimeout = 500 * time.Millisecond
-	// PartitionCost is the memory that one partition takes while Metadata is answered, with its topic.Partition.
+	// PartitionCost is the memory that one partition takes in a topic.Description, and in an answer that is made from it.
 	PartitionCost = 640
 )
 
@@ -31,10 +28,12 @@ func (ts *Topics) Find(ctx context.Context, name string, partition int32) (*Topi
 	if t != nil && int(partition) < t.partitions {
 		return t, nil
 	}
-	d, err := ts.Describe(ctx, name)
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	s, found, err := ts.confirmedLog(ctx, name)
 	switch {
 	case err == nil:
-		return infoOf(d, len(d.Partitions)), nil
+		return infoOf(s.Describe(found), int(found.Partitions)), nil
 	case t != nil:
 		return t, nil
 	case errors.Is(err, kerr.InvalidTopicException): // Kafka checks a name only where it could create the topic
@@ -66,23 +65,25 @@ func (l *Lookup) Find(ctx context.Context, partition int32) (*Topic, error) {
 	return l.info, l.info.CheckPartition(partition)
 }
 
-// Describe asks the metadata's majority about a topic.
-func (ts *Topics) Describe(ctx context.Context, name string) (topic.Description, error) {
-	return describe(ctx, ts.client(), name)
+// Outline describes a topic without its partitions, and also returns their number. It needs the metadata's majority.
+func (ts *Topics) Outline(ctx context.Context, name string) (_ topic.Description, partitions int, _ error) {
+	s, t, err := ts.confirmedLog(ctx, name)
+	if err != nil {
+		return topic.Description{}, 0, err
+	}
+	return s.Outline(t), int(t.Partitions), nil
 }
 
-// describe hides the topics that store no events.
-func describe(ctx context.Context, client *topic.Client, name string) (topic.Description, error) {
-	if err := metadata.ValidTopicName(name); err != nil {
-		return topic.Description{}, errcode.Refuse(kerr.InvalidTopicException, "%v", err)
+func (ts *Topics) confirmedLog(ctx context.Context, name string) (Snapshot, *metadata.Topic, error) {
+	if err := CheckName(name); err != nil {
+		return Snapshot{}, nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
-	defer cancel()
-	d, err := client.Describe(ctx, name)
-	if errors.Is(err, partition.ErrNotFound) || err == nil && !d.Tracked {
-		return topic.Description{}, ErrNoTopic
+	s, err := ts.Confirmed(ctx)
+	if err != nil {
+		return s, nil, err
 	}
-	return d, err
+	t, err := s.Log(name)
+	return s, t, err
 }
 
 // ErrNoTopic is also the error for a topic that stores no events, because clients must not see those.
@@ -101,54 +102,12 @@ func (ts *Topics) Each(ctx context.Context, c Viewer, visit func(topic.Descripti
 	if err := c.CheckSignedIn(); err != nil {
 		return err
 	}
-	client := ts.client()
-	fresh, cancel := context.WithTimeout(ctx, freshTimeout)
-	defer cancel()
-	list, more, err := client.List(fresh, topic.Page{})
-	client = client.Stale()
+	s, err := ts.Latest(ctx)
 	if err != nil {
-		list, more, err = client.List(ctx, topic.Page{})
+		return err
 	}
-	for err == nil {
-		for _, d := range list {
-			if d.Tracked && c.MayDescribeTopic(d.Name) {
-				visit(d)
-			}
-		}
-		if !more {
-			return nil
-		}
-		list, more, err = client.List(ctx, topic.Page{After: list[len(list)-1].Name})
+	for t := range s.Logs(c) {
+		visit(s.Describe(t))
 	}
-	return err
-}
-
-// A FreshReader describes the topics of one request. It asks the majority for the first, which brings this node's copy up to
-// date for the others.
-type FreshReader struct {
-	client            *topic.Client
-	hasAsked, isStale bool
-}
-
-// NewFreshReader returns a reader for one request.
-func (ts *Topics) NewFreshReader() *FreshReader { return &FreshReader{client: ts.client()} }
-
-// Describe falls back on this node's copy if the majority doesn't answer in time. A topic that the copy lacks then gets
-// LEADER_NOT_AVAILABLE, because only the majority can say that it doesn't exist.
-func (r *FreshReader) Describe(ctx context.Context, name string) (topic.Description, error) {
-	if !r.hasAsked {
-		fresh, cancel := context.WithTimeout(ctx, freshTimeout)
-		defer cancel()
-		d, err := describe(fresh, r.client, name)
-		r.hasAsked = !errors.Is(err, kerr.InvalidTopicException)
-		if err == nil || errors.Is(err, ErrNoTopic) || !r.hasAsked {
-			return d, err
-		}
-		r.isStale = true
-	}
-	d, err := describe(ctx, r.client.Stale(), name)
-	if r.isStale && errors.Is(err, ErrNoTopic) {
-		return d, kerr.LeaderNotAvailable
-	}
-	return d, err
+	return nil
 }

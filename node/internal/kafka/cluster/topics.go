@@ -96,6 +96,7 @@ func (t *Topic) CheckPartition(partition int32) error {
 // Topics is this node's copy of the tracked topics, so that the usual request asks no actor about them. The copy may lag, and is
 // empty while its watch is down. So only the majority says that a topic or a partition doesn't exist (lookups.go).
 type Topics struct {
+	*Snapshots
 	client func() *topic.Client
 
 	mu     sync.RWMutex
@@ -114,8 +115,8 @@ func (ts *Topics) LastLoss() uint64 {
 }
 
 // NewTopics returns an empty copy. It calls client only when it needs the metadata, so the node may still be starting.
-func NewTopics(client func() *topic.Client) *Topics {
-	return &Topics{client: client, byName: map[string]*Topic{}}
+func NewTopics(client func() *topic.Client, snapshots *Snapshots) *Topics {
+	return &Topics{Snapshots: snapshots, client: client, byName: map[string]*Topic{}}
 }
 
 // An outage is a state in which a partition can't acknowledge writes, with the time at which this node has first seen it.
@@ -218,15 +219,12 @@ func UUIDOf(id string) (uuid [16]byte) {
 	return uuid
 }
 
-// CountPartitions returns the size of the named topics, or of all, as far as they are visible.
-func (ts *Topics) CountPartitions(names []string, wantsAll bool, isVisible func(string) bool) (count int) {
+// CountPartitions returns the size of all topics that are visible.
+func (ts *Topics) CountPartitions(isVisible func(string) bool) (count int) {
 	ts.mu.RLock()
 	defer ts.mu.RUnlock()
-	if wantsAll {
-		names = slices.Collect(maps.Keys(ts.byName))
-	}
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
-		if t := ts.byName[name]; t != nil && isVisible(name) {
+	for name, t := range ts.byName {
+		if isVisible(name) {
 			count += t.partitions
 		}
 	}
@@ -253,6 +251,10 @@ const failoverTime = 5 * time.Second
 // IsOffline reports whether a partition has no leader and won't get one soon. Clients then send their records without
 // keys elsewhere. An ordinary failover doesn't count, because a node waits through it, whereas a client would use up its retries.
 func (ts *Topics) IsOffline(view *View, key topic.Key) bool {
-	inSync := view.State.Partition(key.Topic, key.Partition).GetIsr()
+	return ts.IsOfflineWith(view, key, view.State.Partition(key.Topic, key.Partition).GetIsr())
+}
+
+// IsOfflineWith is IsOffline for a caller that has the partition's in-sync set.
+func (ts *Topics) IsOfflineWith(view *View, key topic.Key, inSync []uint64) bool {
 	return len(inSync) > 0 && !slices.ContainsFunc(inSync, view.IsRunning) || ts.timeWithoutLeader(key) > failoverTime
 }

@@ -33,6 +33,8 @@ type View struct {
 	// State is the node's copy of the metadata, which has all commands up to StateIndex.
 	State      metadata.State
 	StateIndex uint64
+	// copy is where these two come from, or nil at first.
+	copy *metadataCopy
 	// isUp says for each known member whether its process runs.
 	isUp map[uint64]bool
 	// patterns match the names of the topics that the running nodes store.

@@ -16,7 +16,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkalink"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/meters"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/wire"
-	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
 
 // Handlers answers the requests with which clients find brokers and leaders.
@@ -27,6 +26,8 @@ type Handlers struct {
 	Meters  *meters.Meters
 	// Create makes a topic with the cluster's defaults.
 	Create func(ctx context.Context, name string, partitions int) error
+
+	recent recentPartitions
 }
 
 // Metadata serves versions 0 to 12. Topics can also be named by their ids (KIP-516).
@@ -35,17 +36,13 @@ type Handlers struct {
 // an unknown topic if both the client and the broker allow that.
 //
 // We differ in these points:
-//   - We ask the metadata's majority first, so that a client sees what it has just changed through another node.
+//   - We first check our copy with the metadata's majority, so that a client sees what it has just changed through
+//     another node. The requests of a node share those checks.
 //   - The leader that we name is only advice, because any node serves any partition (leaders.go). Leader epochs are -1.
 //   - If all nodes share one address, there is a single broker, with the id 0.
 //   - Topics that aren't logs are hidden, and there is no __consumer_offsets.
 //   - An unknown id has an empty name, where Kafka sends null.
 func (h *Handlers) Metadata(c *wire.Call, r *kmsg.MetadataRequest, out *kmsg.MetadataResponse) {
-	// Clients ask as soon as a broker dies, and some don't ask again for seconds. This node often learns of the death only
-	// while it reads from the majority, so the view is taken after that read.
-	view := sync.OnceValue(func() *cluster.View { return h.Brokers.ForListener(c.ListenerIndex()) })
-	defer func() { h.addBrokers(c, view(), out) }()
-
 	var names []string
 	var ids [][16]byte
 	for _, t := range r.Topics {
@@ -55,21 +52,30 @@ func (h *Handlers) Metadata(c *wire.Call, r *kmsg.MetadataRequest, out *kmsg.Met
 			names = append(names, *t.Topic)
 		}
 	}
-	wantsAll := r.Topics == nil || r.Version == 0 && len(r.Topics) == 0
-	if c.Reserve(h.Topics.CountPartitions(names, wantsAll || len(ids) > 0, c.MayDescribeTopic)*cluster.PartitionCost) != nil {
-		return
-	}
+	var listings []listing
 	var err error
 	switch {
-	case wantsAll:
-		err = h.Topics.Each(c.Ctx, c, func(d topic.Description) { out.Topics = append(out.Topics, h.topicMetadata(view(), d.Name, d)) })
+	case r.Topics == nil || r.Version == 0 && len(r.Topics) == 0:
+		listings, err = h.allTopics(c)
 	case len(ids) > 0: // Kafka then ignores the names too
-		out.Topics, err = h.topicsByID(c, view, ids)
+		listings, err = h.topicsByID(c, ids)
 	default:
-		out.Topics = h.topicsByName(c, view, names, r.AllowAutoTopicCreation || r.Version < 4)
+		listings, err = h.topicsByName(c, names, r.AllowAutoTopicCreation || r.Version < 4)
+	}
+	if err == nil {
+		err = c.Reserve(memoryFor(listings))
 	}
 	if err != nil {
 		c.CloseConnection() // the answer has no place for an error, and a part of the list would look like deletions
+		return
+	}
+	// Clients ask as soon as a broker dies, and some don't ask again for seconds. This node often learns of the death only
+	// while it waits for the majority, so the view is taken after that.
+	view := h.Brokers.ForListener(c.ListenerIndex())
+	h.addBrokers(c, view, out)
+	for _, l := range listings {
+		out.Topics = append(out.Topics, h.topicMetadata(c.ListenerIndex(), view, l))
+		c.AnswerSize += l.encodedSize()
 	}
 	addOperations(c, r, out)
 }
@@ -83,62 +89,87 @@ func (h *Handlers) addBrokers(c *wire.Call, view *cluster.View, out *kmsg.Metada
 	}
 }
 
-func (h *Handlers) topicsByName(c *wire.Call, view func() *cluster.View, names []string, mayCreate bool) (found []kmsg.MetadataResponseTopic) {
-	reader := h.Topics.NewFreshReader()
+// allTopics refuses a client that hasn't signed in, because an empty list would look like an empty cluster.
+func (h *Handlers) allTopics(c *wire.Call) (all []listing, _ error) {
+	if err := c.CheckSignedIn(); err != nil {
+		return nil, err
+	}
+	s, err := h.Topics.Latest(c.Ctx)
+	if err != nil {
+		return nil, err
+	}
+	for t := range s.Logs(c) {
+		all = append(all, listingOf(s, t))
+	}
+	return all, nil
+}
+
+// topicsByID treats a topic that the client may not see as unknown, so that an id doesn't give its name away.
+func (h *Handlers) topicsByID(c *wire.Call, ids [][16]byte) (found []listing, _ error) {
+	places := map[[16]byte]int{}
+	for _, id := range ids {
+		if _, isRepeated := places[id]; !isRepeated {
+			places[id] = len(found)
+			// The name is empty. A Java consumer with a pattern asks for its topics by their ids, and after a null
+			// name it never finds another topic.
+			found = append(found, listing{id: id, err: kerr.UnknownTopicID})
+		}
+	}
+	all, err := h.allTopics(c)
+	for _, l := range all {
+		if i, isWanted := places[l.id]; isWanted {
+			found[i] = l
+		}
+	}
+	return found, err
+}
+
+func (h *Handlers) topicsByName(c *wire.Call, names []string, mayCreate bool) (found []listing, _ error) {
+	snapshot := sync.OnceValues(func() (cluster.Snapshot, error) { return h.Topics.Latest(c.Ctx) })
 	seen := map[string]bool{}
 	for _, name := range names {
 		if seen[name] {
 			continue
 		}
 		seen[name] = true
-		d, err := h.describeOrCreate(c, reader, name, mayCreate)
-		t := h.topicMetadata(view(), name, d)
-		t.ErrorCode = errcode.Of(err, kerr.LeaderNotAvailable)
-		found = append(found, t)
+		if !c.MayDescribeTopic(name) {
+			found = append(found, listing{name: name, err: c.Forbid(kerr.TopicAuthorizationFailed, name)})
+			continue
+		}
+		s, err := snapshot()
+		if err != nil {
+			return nil, err
+		}
+		l := lookUp(s, name)
+		if mayCreate && errors.Is(l.err, cluster.ErrNoTopic) && h.mayCreate(c, name) {
+			l = h.create(c, name)
+		}
+		found = append(found, l)
 	}
-	return found
+	return found, nil
 }
 
-// topicsByID treats a topic that the client may not see as unknown, so that an id doesn't give its name away.
-func (h *Handlers) topicsByID(c *wire.Call, view func() *cluster.View, ids [][16]byte) (found []kmsg.MetadataResponseTopic, _ error) {
-	places := map[[16]byte]int{}
-	for _, id := range ids {
-		if _, isRepeated := places[id]; !isRepeated {
-			places[id] = len(found)
-			t := kmsg.NewMetadataResponseTopic()
-			t.TopicID, t.ErrorCode = id, kerr.UnknownTopicID.Code
-			// A Java consumer with a pattern asks for its topics by their ids. After a null name, it never finds another topic.
-			t.Topic = new("")
-			found = append(found, t)
-		}
-	}
-	return found, h.Topics.Each(c.Ctx, c, func(d topic.Description) {
-		if i, isWanted := places[cluster.UUIDOf(d.ID)]; isWanted {
-			found[i] = h.topicMetadata(view(), d.Name, d)
-		}
-	})
-}
-
-// describeOrCreate creates a topic only for a client that may write to it. A mistyped name in a consumer creates nothing,
+// mayCreate is true only for a client that may write to the topic. A mistyped name in a consumer creates nothing,
 // unless the consumer is an admin, as everybody is without tokens.
-func (h *Handlers) describeOrCreate(c *wire.Call, reader *cluster.FreshReader, name string, mayCreate bool) (topic.Description, error) {
-	if !c.MayDescribeTopic(name) {
-		return topic.Description{}, c.Forbid(kerr.TopicAuthorizationFailed, name)
-	}
-	d, err := reader.Describe(c.Ctx, name)
-	partitions := h.Node.Config().Kafka.CreatePartitions
-	if !errors.Is(err, cluster.ErrNoTopic) || !mayCreate || partitions == 0 || !c.Principal.Role.MayProduce(name) || !h.Brokers.Current().Stores(name) {
-		return d, err
-	}
-	err = h.Create(c.Ctx, name, partitions)
+func (h *Handlers) mayCreate(c *wire.Call, name string) bool {
+	return h.Node.Config().Kafka.CreatePartitions > 0 && c.Principal.Role.MayProduce(name) &&
+		h.Brokers.Current().Stores(name)
+}
+
+func (h *Handlers) create(c *wire.Call, name string) listing {
+	err := h.Create(c.Ctx, name, h.Node.Config().Kafka.CreatePartitions)
 	if !errors.Is(err, partition.ErrAlreadyExists) {
 		c.Audit(name, errcode.Of(err, kerr.LeaderNotAvailable), "created on first use")
 		if err != nil { // the answer has no place for a text, so only the log can say why
 			h.Meters.Refused(meters.NotCreated, zap.String("remote", c.Remote()), zap.String("topic", name), zap.Error(err))
-			return d, kerr.LeaderNotAvailable // nodes may yet join
+			return listing{name: name, err: kerr.LeaderNotAvailable} // nodes may yet join
 		}
 	}
-	return h.Topics.Describe(c.Ctx, name)
+	s, err := h.Topics.Confirmed(c.Ctx)
+	if err != nil {
+		return listing{name: name, err: err}
+	}
+	return lookUp(s, name)
 }
 
 func addOperations(c *wire.Call, r *kmsg.MetadataRequest, out *kmsg.MetadataResponse) {

@@ -344,7 +344,7 @@ func (h *Handlers) hasID(ctx context.Context, name, id string) (bool, error) {
 	if t, err := h.Topics.Find(ctx, name, 0); err == nil && t.ID == id {
 		return true, nil
 	}
-	d, err := h.Topics.Describe(ctx, name)
+	d, _, err := h.Topics.Outline(ctx, name)
 	if errors.Is(err, cluster.ErrNoTopic) {
 		return false, nil
 	}
