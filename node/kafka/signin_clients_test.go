@@ -53,7 +53,7 @@ func (r *roundTrips) state() (read int, failure string) {
 // A starter runs one sort of client for a team. It uses OAuth if the certificate is nil.
 type starter func(c *company, team, topic string, certificate *signintest.Certificate, report func(string))
 
-func (c *company) runProgram(report func(string), command ...string) {
+func (c *cluster) runProgram(report func(string), command ...string) {
 	ctx, cancel := context.WithCancel(c.ctx)
 	program := exec.CommandContext(ctx, command[0], command[1:]...)
 	out, err := program.StdoutPipe()

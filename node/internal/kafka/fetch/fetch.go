@@ -39,10 +39,11 @@ const (
 
 // Handlers answers the requests of consumers that read logs.
 type Handlers struct {
-	Topics *cluster.Topics
-	Logs   *topiclog.Client
-	Meters *meters.Meters
-	Tails  *Tails
+	Brokers *cluster.Brokers
+	Topics  *cluster.Topics
+	Logs    *topiclog.Client
+	Meters  *meters.Meters
+	Tails   *Tails
 	// Answers is the pool from which calls take the memory for their responses.
 	Answers   *budget.Pool
 	Unpackers records.Unpackers
@@ -99,7 +100,7 @@ type fetchRequest struct {
 // leave out the partitions that haven't changed (KIP-227).
 //
 // We differ in these points:
-//   - Any node serves any partition, by reading from its leader. We name no follower to read from (KIP-392).
+//   - Any node serves any partition, and any node names a replica in the client's rack (KIP-392, racks.go).
 //   - We decline every session, as a broker may, because an idle partition costs a request only a lookup (tails.go).
 //   - If there is no room for a whole batch, the client may get only its first records.
 //   - A response has about 8 MiB at most, and waits for at most 30 seconds.
@@ -118,6 +119,7 @@ func (h *Handlers) Fetch(c *wire.Call, r *kmsg.FetchRequest, out *kmsg.FetchResp
 		f.trustsFrom = c.Began
 	}
 	f.prepare(r, out)
+	f.redirect(r.Rack)
 	defer h.Tails.leave(f)
 
 	timer := time.NewTimer(min(time.Duration(r.MaxWaitMillis)*time.Millisecond, maxFetchWait))

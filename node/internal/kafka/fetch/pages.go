@@ -80,6 +80,7 @@ func (q pageQuery) fetch(ctx context.Context, logs *topiclog.Client, wait time.D
 		IsFollowUp:   q.isFollowUp,
 		NeedsEnd:     true,
 		WantsAll:     q.wantsAll,
+		StaysInZone:  true,
 	}
 	events, kept, err := topiclog.RawOf(logs).Fetch(ctx, q.key.Topic, q.key.Partition, from, how)
 	if !slices.ContainsFunc(kept, func(b kafkabatch.Stored) bool { return b.Codec() > q.newestCodec }) {

@@ -685,6 +685,16 @@ func (m *Read) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.PrefersCopy {
+		i--
+		if m.PrefersCopy {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x48
+	}
 	if m.KeepsKafka {
 		i--
 		if m.KeepsKafka {
@@ -2328,6 +2338,9 @@ func (m *Read) SizeVT() (n int) {
 		n += 2
 	}
 	if m.KeepsKafka {
+		n += 2
+	}
+	if m.PrefersCopy {
 		n += 2
 	}
 	n += len(m.unknownFields)
@@ -4763,6 +4776,26 @@ func (m *Read) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 				}
 			}
 			m.KeepsKafka = bool(v != 0)
+		case 9:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field PrefersCopy", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.PrefersCopy = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -344,7 +344,7 @@ func (rs *reads) wake(ctx actor.Context, passed []*logpb.Batch, high uint64) {
 			switch {
 			case errors.Is(err, errMustGrow) && r.canGrow && !r.hasCopy:
 				rs.finish(ctx, r, rs.bounds(r))
-			case len(page) == 0, isLarge && r.hasCopy:
+			case len(page) == 0, r.hasCopy && (isLarge || r.request.GetPrefersCopy()):
 				rs.place(ctx, r)
 			default:
 				same = append(same, r)
