@@ -103,16 +103,7 @@ func (s *session) createTopic() error {
 		return err
 	}
 	defer admin.Close()
-	request := kmsg.NewPtrCreateTopicsRequest()
-	request.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: s.topic, NumPartitions: int32(s.partitions), ReplicationFactor: replicas}}
-	err = runner.Until(s.ctx, func() error {
-		answer, err := request.RequestWith(s.ctx, admin)
-		if err != nil || answer.Topics[0].ErrorCode == kerr.TopicAlreadyExists.Code { // an earlier attempt has succeeded
-			return err
-		}
-		return kerr.ErrorForCode(answer.Topics[0].ErrorCode)
-	})
-	if err != nil {
+	if err := s.requestTopic(admin); err != nil {
 		return err
 	}
 	for _, broker := range admin.SeedBrokers() { // each learns of the topic in its own time
@@ -121,6 +112,19 @@ func (s *session) createTopic() error {
 		}
 	}
 	return nil
+}
+
+// requestTopic repeats CreateTopics until the topic exists.
+func (s *session) requestTopic(admin *kgo.Client) error {
+	request := kmsg.NewPtrCreateTopicsRequest()
+	request.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: s.topic, NumPartitions: int32(s.partitions), ReplicationFactor: replicas}}
+	return runner.Until(s.ctx, func() error {
+		answer, err := request.RequestWith(s.ctx, admin)
+		if err != nil || answer.Topics[0].ErrorCode == kerr.TopicAlreadyExists.Code { // an earlier attempt has succeeded
+			return err
+		}
+		return kerr.ErrorForCode(answer.Topics[0].ErrorCode)
+	})
 }
 
 // awaitLeaders returns the servers that lead partitions, once each partition has a leader and so many replicas in sync.

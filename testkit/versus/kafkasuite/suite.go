@@ -151,6 +151,7 @@ func (b *bench) cases(systems []string) (cases []runner.Case) {
 	add(runner.Case{Name: "transactions/read/ratio", Unit: "count", Slow: true}, setup{workload: committedBacklog}, (*session).compareIsolations)
 	add(runner.Case{Name: ledgerRate.name, Unit: "1/s", Per: "1,000 transactions", Slow: true}, setup{workload: ledgerRate}, ledgerRate.round())
 	add(runner.Case{Name: ledgerSize.name, Unit: "MB", Slow: true, Rounds: once}, setup{workload: ledgerSize}, (*session).growLedger)
+	cases = append(cases, b.crowdCases(systems)...)
 	failures := func() int { return b.failures }
 	add(runner.Case{Name: "cut", Unit: "ms", Slow: true, Rounds: failures}, setup{workload: failover}, (*session).cut)
 	add(runner.Case{Name: "kill", Unit: "ms", Slow: true, Rounds: failures}, setup{workload: failover}, (*session).kill)
