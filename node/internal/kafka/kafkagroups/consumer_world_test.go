@@ -29,7 +29,7 @@ func TestConsumerGroups(t *testing.T) {
 	chaos := testkit.Mixed
 	chaos.Transfer, chaos.Split = 10*time.Second, 40*time.Second
 	testkit.Run(t, testkit.Scenario{
-		Kinds: kafkagroups.CheckedKinds(), For: worldTime, Chaos: chaos, Parallel: true,
+		Kinds: kafkagroups.CheckedKinds(t), For: worldTime, Chaos: chaos, Parallel: true,
 		Setup: func(w *testkit.World) {
 			r := w.Rand("consumers")
 			during := func(most time.Duration, f func()) { w.After(time.Duration(r.Int64N(int64(most))), f) }

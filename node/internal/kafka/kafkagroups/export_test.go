@@ -1,7 +1,7 @@
 package kafkagroups
 
 import (
-	"fmt"
+	"testing"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
@@ -11,18 +11,23 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
-// CheckedKinds is Kinds with a handler that panics if the cache or an index has made a difference.
-func CheckedKinds() []ringactor.Kind {
+// CheckedKinds is Kinds with a handler that fails the test if the cache or an index has made a difference. Its client then
+// gets UNKNOWN_SERVER_ERROR, so that a world stops at that point.
+func CheckedKinds(test testing.TB) []ringactor.Kind {
 	cache := new(stateCache)
+	fail := func(format string, args ...any) ([]byte, proto.Message, error) {
+		test.Errorf(format, args...)
+		return nil, answerWith(-1), nil
+	}
 	handler := func(t *ringactor.Turn, stored []byte, message proto.Message) ([]byte, proto.Message, error) {
 		original := proto.Clone(message)
 		next, answer, err := cache.handle(t, stored, message)
 		if err != nil {
 			return nil, nil, err
 		}
-		cached, err := cache.take(t.Key(), next)
-		if err != nil || !proto.Equal(cached.decoded, decode(next)) {
-			panic(fmt.Sprintf("a calm turn for %v has changed the state to %v", message, cached.decoded))
+		cached, _ := cache.take(t.Key(), next) // a turn has just encoded it
+		if !proto.Equal(cached.decoded, decode(next)) {
+			return fail("after a turn for %v, the cache has the state %v", message, cached.decoded)
 		}
 		cache.put(cached)
 		switch message.(type) {
@@ -33,7 +38,7 @@ func CheckedKinds() []ringactor.Kind {
 			plain := group{Group: decode(stored), turn: t}
 			want, _ := plain.dispatch(original)
 			if !proto.Equal(answer, want) || !proto.Equal(plain.Group, cached.decoded) {
-				panic(fmt.Sprintf("a calm turn answers %v with %v, want %v and the state %v", message, answer, want, plain.Group))
+				return fail("a calm turn answers %v with %v, want %v and the state %v", message, answer, want, plain.Group)
 			}
 		}
 		return next, answer, nil

@@ -35,7 +35,7 @@ type alone struct {
 }
 
 func newAlone(t *testing.T) alone {
-	kind := kafkagroups.CheckedKinds()[0]
+	kind := kafkagroups.CheckedKinds(t)[0]
 	return alone{ringactor.NewHarness(t, kind), t, kind}
 }
 

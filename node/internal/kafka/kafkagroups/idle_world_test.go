@@ -37,7 +37,7 @@ func TestIdleGroupGoesWithItsRecords(t *testing.T) {
 			offsets.TopicId = d.ID
 			must(groups.Commit(ctx, name, outsider, offsets))
 			if name != "second" { // this stands for the reminder after seven days
-				_, err = ringactor.Request[*groupspb.Answer](ctx, n, kafkagroups.CheckedKinds()[0], name, &groupspb.RetentionOver{})
+				_, err = ringactor.Request[*groupspb.Answer](ctx, n, kafkagroups.Kinds()[0], name, &groupspb.RetentionOver{})
 				must(err)
 			}
 		}
@@ -55,7 +55,7 @@ func TestIdleGroupGoesWithItsRecords(t *testing.T) {
 		expect("second")
 	}
 	testkit.Run(t, testkit.Scenario{
-		Kinds: kafkagroups.CheckedKinds(), For: time.Millisecond,
+		Kinds: kafkagroups.CheckedKinds(t), For: time.Millisecond,
 		Configure: func(_ int, cfg *node.Config) { cfg.Logs.Topics = "*" },
 		Setup: func(w *testkit.World) {
 			w.RunFor(15 * time.Second)

@@ -23,7 +23,7 @@ const session = 6 * time.Second // the least that Kafka allows by default
 func play(t *testing.T, script func(*testkit.World), others ...ringactor.Kind) {
 	t.Helper()
 	testkit.Run(t, testkit.Scenario{
-		Kinds: append(kafkagroups.CheckedKinds(), others...), For: time.Millisecond,
+		Kinds: append(kafkagroups.CheckedKinds(t), others...), For: time.Millisecond,
 		Configure: func(_ int, cfg *node.Config) { cfg.Raft.Profile = "" },
 		Setup: func(w *testkit.World) {
 			w.RunFor(15 * time.Second)

@@ -26,7 +26,7 @@ import (
 func playWithLedger(t *testing.T, script func(*testkit.World, ledger.Client)) {
 	t.Helper()
 	testkit.Run(t, testkit.Scenario{
-		Kinds: kafkagroups.CheckedKinds(), For: time.Millisecond,
+		Kinds: kafkagroups.CheckedKinds(t), For: time.Millisecond,
 		Configure: func(_ int, cfg *node.Config) { cfg.Raft.Profile, cfg.Logs.Topics = "", "*" }, // only nodes with logs run the ledger
 		Setup: func(w *testkit.World) {
 			w.RunFor(15 * time.Second)

@@ -23,7 +23,7 @@ import (
 // request goes to a random node. A read must show the last change that was acknowledged, or one whose outcome is unknown.
 func TestOffsetsOfTransactions(t *testing.T) {
 	testkit.Run(t, testkit.Scenario{
-		Kinds: kafkagroups.CheckedKinds(), For: worldTime, Chaos: testkit.Mixed, Parallel: true,
+		Kinds: kafkagroups.CheckedKinds(t), For: worldTime, Chaos: testkit.Mixed, Parallel: true,
 		Configure: func(_ int, cfg *node.Config) { cfg.Logs.Topics = "*" }, // only nodes with logs run the ledger
 		Setup: func(w *testkit.World) {
 			var movers []*offsetMover

@@ -18,7 +18,7 @@ import (
 
 func TestOnlyAGroupThatLeavesGrowthUnansweredStalls(t *testing.T) {
 	testkit.Run(t, testkit.Scenario{
-		Kinds: kafkagroups.CheckedKinds(), For: time.Millisecond,
+		Kinds: kafkagroups.CheckedKinds(t), For: time.Millisecond,
 		Configure: func(_ int, cfg *node.Config) { cfg.Logs.Topics = "*" },
 		Setup: func(w *testkit.World) {
 			w.RunFor(15 * time.Second)

@@ -28,7 +28,7 @@ func TestGroups(t *testing.T) {
 	chaos := testkit.Mixed
 	chaos.Transfer, chaos.Split = 10*time.Second, 40*time.Second
 	testkit.Run(t, testkit.Scenario{
-		Kinds: kafkagroups.CheckedKinds(), For: worldTime, Chaos: chaos, Parallel: true,
+		Kinds: kafkagroups.CheckedKinds(t), For: worldTime, Chaos: chaos, Parallel: true,
 		Setup: func(w *testkit.World) {
 			r := w.Rand("groups")
 			var groups []*groupModel
