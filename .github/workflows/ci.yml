@@ -50,7 +50,7 @@ jobs:
           - hunts scenarios kit properties
           - docs examples networks tcp processes
           - kafka_clients
-          - kafka_programs
+          - kafka_teams kafka_programs
           - upgrades old_releases
           - drawn
           - deploy install lint_versus versus

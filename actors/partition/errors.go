@@ -79,6 +79,9 @@ type Error struct {
 	FirstReply *anypb.Any
 }
 
+// ReasonShare is the reason of an [ErrInvalid] for a topic that would take a team beyond its share of the cluster.
+const ReasonShare = "share"
+
 func (e *Error) Error() string { return e.Message }
 
 // Is reports whether target is the error of the code, or one of ringactor.Refuse with the application's reason.

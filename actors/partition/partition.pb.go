@@ -295,6 +295,7 @@ type CreateTopic struct {
 	// Nodes already store data for a tracked topic with this name and id, which a restore has forgotten.
 	Adopt         bool       `protobuf:"varint,9,opt,name=adopt,proto3" json:"adopt,omitempty"`
 	Settings      []*Setting `protobuf:"bytes,10,rep,name=settings,proto3" json:"settings,omitempty"`
+	Share         *Share     `protobuf:"bytes,11,opt,name=share,proto3" json:"share,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -399,6 +400,13 @@ func (x *CreateTopic) GetSettings() []*Setting {
 	return nil
 }
 
+func (x *CreateTopic) GetShare() *Share {
+	if x != nil {
+		return x.Share
+	}
+	return nil
+}
+
 // Setting is one entry of a topic's settings.
 type Setting struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -459,6 +467,7 @@ type GrowTopic struct {
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Partitions    uint32                 `protobuf:"varint,2,opt,name=partitions,proto3" json:"partitions,omitempty"`
 	Forwarded     bool                   `protobuf:"varint,3,opt,name=forwarded,proto3" json:"forwarded,omitempty"`
+	Share         *Share                 `protobuf:"bytes,4,opt,name=share,proto3" json:"share,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -514,6 +523,75 @@ func (x *GrowTopic) GetForwarded() bool {
 	return false
 }
 
+func (x *GrowTopic) GetShare() *Share {
+	if x != nil {
+		return x.Share
+	}
+	return nil
+}
+
+// Share is set if a team asks for partitions. It has the fields of metadata.Share. A controller below feature level 13
+// ignores it, and admits what it always has.
+type Share struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Names           []string               `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
+	Prefixes        []string               `protobuf:"bytes,2,rep,name=prefixes,proto3" json:"prefixes,omitempty"`
+	ReplicasPerNode uint32                 `protobuf:"varint,3,opt,name=replicas_per_node,json=replicasPerNode,proto3" json:"replicas_per_node,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *Share) Reset() {
+	*x = Share{}
+	mi := &file_actors_partition_partition_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Share) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Share) ProtoMessage() {}
+
+func (x *Share) ProtoReflect() protoreflect.Message {
+	mi := &file_actors_partition_partition_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Share.ProtoReflect.Descriptor instead.
+func (*Share) Descriptor() ([]byte, []int) {
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Share) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+func (x *Share) GetPrefixes() []string {
+	if x != nil {
+		return x.Prefixes
+	}
+	return nil
+}
+
+func (x *Share) GetReplicasPerNode() uint32 {
+	if x != nil {
+		return x.ReplicasPerNode
+	}
+	return 0
+}
+
 // TopicCreated answers CreateTopic. It does not contain the partitions of a topic with more than 2,000; DescribeTopic returns them.
 type TopicCreated struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -524,7 +602,7 @@ type TopicCreated struct {
 
 func (x *TopicCreated) Reset() {
 	*x = TopicCreated{}
-	mi := &file_actors_partition_partition_proto_msgTypes[5]
+	mi := &file_actors_partition_partition_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -536,7 +614,7 @@ func (x *TopicCreated) String() string {
 func (*TopicCreated) ProtoMessage() {}
 
 func (x *TopicCreated) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[5]
+	mi := &file_actors_partition_partition_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -549,7 +627,7 @@ func (x *TopicCreated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicCreated.ProtoReflect.Descriptor instead.
 func (*TopicCreated) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{5}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *TopicCreated) GetTopic() *Topic {
@@ -571,7 +649,7 @@ type DeleteTopic struct {
 
 func (x *DeleteTopic) Reset() {
 	*x = DeleteTopic{}
-	mi := &file_actors_partition_partition_proto_msgTypes[6]
+	mi := &file_actors_partition_partition_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -583,7 +661,7 @@ func (x *DeleteTopic) String() string {
 func (*DeleteTopic) ProtoMessage() {}
 
 func (x *DeleteTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[6]
+	mi := &file_actors_partition_partition_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -596,7 +674,7 @@ func (x *DeleteTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTopic.ProtoReflect.Descriptor instead.
 func (*DeleteTopic) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{6}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *DeleteTopic) GetName() string {
@@ -629,7 +707,7 @@ type TopicDeleted struct {
 
 func (x *TopicDeleted) Reset() {
 	*x = TopicDeleted{}
-	mi := &file_actors_partition_partition_proto_msgTypes[7]
+	mi := &file_actors_partition_partition_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -641,7 +719,7 @@ func (x *TopicDeleted) String() string {
 func (*TopicDeleted) ProtoMessage() {}
 
 func (x *TopicDeleted) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[7]
+	mi := &file_actors_partition_partition_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -654,7 +732,7 @@ func (x *TopicDeleted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicDeleted.ProtoReflect.Descriptor instead.
 func (*TopicDeleted) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{7}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *TopicDeleted) GetName() string {
@@ -673,7 +751,7 @@ type ListTopics struct {
 
 func (x *ListTopics) Reset() {
 	*x = ListTopics{}
-	mi := &file_actors_partition_partition_proto_msgTypes[8]
+	mi := &file_actors_partition_partition_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -685,7 +763,7 @@ func (x *ListTopics) String() string {
 func (*ListTopics) ProtoMessage() {}
 
 func (x *ListTopics) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[8]
+	mi := &file_actors_partition_partition_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -698,7 +776,7 @@ func (x *ListTopics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTopics.ProtoReflect.Descriptor instead.
 func (*ListTopics) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{8}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{9}
 }
 
 type Topics struct {
@@ -711,7 +789,7 @@ type Topics struct {
 
 func (x *Topics) Reset() {
 	*x = Topics{}
-	mi := &file_actors_partition_partition_proto_msgTypes[9]
+	mi := &file_actors_partition_partition_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -723,7 +801,7 @@ func (x *Topics) String() string {
 func (*Topics) ProtoMessage() {}
 
 func (x *Topics) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[9]
+	mi := &file_actors_partition_partition_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -736,7 +814,7 @@ func (x *Topics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Topics.ProtoReflect.Descriptor instead.
 func (*Topics) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{9}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Topics) GetIndex() uint64 {
@@ -762,7 +840,7 @@ type DescribeTopic struct {
 
 func (x *DescribeTopic) Reset() {
 	*x = DescribeTopic{}
-	mi := &file_actors_partition_partition_proto_msgTypes[10]
+	mi := &file_actors_partition_partition_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -774,7 +852,7 @@ func (x *DescribeTopic) String() string {
 func (*DescribeTopic) ProtoMessage() {}
 
 func (x *DescribeTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[10]
+	mi := &file_actors_partition_partition_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -787,7 +865,7 @@ func (x *DescribeTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeTopic.ProtoReflect.Descriptor instead.
 func (*DescribeTopic) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{10}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DescribeTopic) GetName() string {
@@ -811,7 +889,7 @@ type ReportSettled struct {
 
 func (x *ReportSettled) Reset() {
 	*x = ReportSettled{}
-	mi := &file_actors_partition_partition_proto_msgTypes[11]
+	mi := &file_actors_partition_partition_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -823,7 +901,7 @@ func (x *ReportSettled) String() string {
 func (*ReportSettled) ProtoMessage() {}
 
 func (x *ReportSettled) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[11]
+	mi := &file_actors_partition_partition_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -836,7 +914,7 @@ func (x *ReportSettled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSettled.ProtoReflect.Descriptor instead.
 func (*ReportSettled) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{11}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ReportSettled) GetGroups() []*SettledGroup {
@@ -870,7 +948,7 @@ type ReportLoad struct {
 
 func (x *ReportLoad) Reset() {
 	*x = ReportLoad{}
-	mi := &file_actors_partition_partition_proto_msgTypes[12]
+	mi := &file_actors_partition_partition_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -882,7 +960,7 @@ func (x *ReportLoad) String() string {
 func (*ReportLoad) ProtoMessage() {}
 
 func (x *ReportLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[12]
+	mi := &file_actors_partition_partition_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -895,7 +973,7 @@ func (x *ReportLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportLoad.ProtoReflect.Descriptor instead.
 func (*ReportLoad) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{12}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ReportLoad) GetProcessors() uint32 {
@@ -952,7 +1030,7 @@ type GroupLoad struct {
 
 func (x *GroupLoad) Reset() {
 	*x = GroupLoad{}
-	mi := &file_actors_partition_partition_proto_msgTypes[13]
+	mi := &file_actors_partition_partition_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -964,7 +1042,7 @@ func (x *GroupLoad) String() string {
 func (*GroupLoad) ProtoMessage() {}
 
 func (x *GroupLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[13]
+	mi := &file_actors_partition_partition_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -977,7 +1055,7 @@ func (x *GroupLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupLoad.ProtoReflect.Descriptor instead.
 func (*GroupLoad) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{13}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *GroupLoad) GetGroup() string {
@@ -1057,7 +1135,7 @@ type UnsettledGroup struct {
 
 func (x *UnsettledGroup) Reset() {
 	*x = UnsettledGroup{}
-	mi := &file_actors_partition_partition_proto_msgTypes[14]
+	mi := &file_actors_partition_partition_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1069,7 +1147,7 @@ func (x *UnsettledGroup) String() string {
 func (*UnsettledGroup) ProtoMessage() {}
 
 func (x *UnsettledGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[14]
+	mi := &file_actors_partition_partition_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1082,7 +1160,7 @@ func (x *UnsettledGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnsettledGroup.ProtoReflect.Descriptor instead.
 func (*UnsettledGroup) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{14}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *UnsettledGroup) GetGroup() string {
@@ -1118,7 +1196,7 @@ type SettledGroup struct {
 
 func (x *SettledGroup) Reset() {
 	*x = SettledGroup{}
-	mi := &file_actors_partition_partition_proto_msgTypes[15]
+	mi := &file_actors_partition_partition_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1130,7 +1208,7 @@ func (x *SettledGroup) String() string {
 func (*SettledGroup) ProtoMessage() {}
 
 func (x *SettledGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[15]
+	mi := &file_actors_partition_partition_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1143,7 +1221,7 @@ func (x *SettledGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettledGroup.ProtoReflect.Descriptor instead.
 func (*SettledGroup) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{15}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SettledGroup) GetGroup() string {
@@ -1172,7 +1250,7 @@ type GetPlan struct {
 
 func (x *GetPlan) Reset() {
 	*x = GetPlan{}
-	mi := &file_actors_partition_partition_proto_msgTypes[16]
+	mi := &file_actors_partition_partition_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1184,7 +1262,7 @@ func (x *GetPlan) String() string {
 func (*GetPlan) ProtoMessage() {}
 
 func (x *GetPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[16]
+	mi := &file_actors_partition_partition_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1197,7 +1275,7 @@ func (x *GetPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPlan.ProtoReflect.Descriptor instead.
 func (*GetPlan) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{16}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *GetPlan) GetDrain() []uint64 {
@@ -1231,7 +1309,7 @@ type Plan struct {
 
 func (x *Plan) Reset() {
 	*x = Plan{}
-	mi := &file_actors_partition_partition_proto_msgTypes[17]
+	mi := &file_actors_partition_partition_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1243,7 +1321,7 @@ func (x *Plan) String() string {
 func (*Plan) ProtoMessage() {}
 
 func (x *Plan) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[17]
+	mi := &file_actors_partition_partition_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1256,7 +1334,7 @@ func (x *Plan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Plan.ProtoReflect.Descriptor instead.
 func (*Plan) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{17}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Plan) GetMoves() []*ReplicaMove {
@@ -1308,7 +1386,7 @@ type Split struct {
 
 func (x *Split) Reset() {
 	*x = Split{}
-	mi := &file_actors_partition_partition_proto_msgTypes[18]
+	mi := &file_actors_partition_partition_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1320,7 +1398,7 @@ func (x *Split) String() string {
 func (*Split) ProtoMessage() {}
 
 func (x *Split) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[18]
+	mi := &file_actors_partition_partition_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1333,7 +1411,7 @@ func (x *Split) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Split.ProtoReflect.Descriptor instead.
 func (*Split) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{18}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Split) GetKind() string {
@@ -1391,7 +1469,7 @@ type ReplicaMove struct {
 
 func (x *ReplicaMove) Reset() {
 	*x = ReplicaMove{}
-	mi := &file_actors_partition_partition_proto_msgTypes[19]
+	mi := &file_actors_partition_partition_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1403,7 +1481,7 @@ func (x *ReplicaMove) String() string {
 func (*ReplicaMove) ProtoMessage() {}
 
 func (x *ReplicaMove) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[19]
+	mi := &file_actors_partition_partition_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1416,7 +1494,7 @@ func (x *ReplicaMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaMove.ProtoReflect.Descriptor instead.
 func (*ReplicaMove) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{19}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ReplicaMove) GetName() string {
@@ -1491,7 +1569,7 @@ type Failed struct {
 
 func (x *Failed) Reset() {
 	*x = Failed{}
-	mi := &file_actors_partition_partition_proto_msgTypes[20]
+	mi := &file_actors_partition_partition_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1503,7 +1581,7 @@ func (x *Failed) String() string {
 func (*Failed) ProtoMessage() {}
 
 func (x *Failed) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[20]
+	mi := &file_actors_partition_partition_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1516,7 +1594,7 @@ func (x *Failed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failed.ProtoReflect.Descriptor instead.
 func (*Failed) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{20}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Failed) GetCode() Code {
@@ -1573,7 +1651,7 @@ const file_actors_partition_partition_proto_rawDesc = "" +
 	"\n" +
 	"partitions\x18\x04 \x03(\v2\x1e.rivven.partition.v1.PartitionR\n" +
 	"partitions\x12\x18\n" +
-	"\atracked\x18\x05 \x01(\bR\atracked\"\xe8\x02\n" +
+	"\atracked\x18\x05 \x01(\bR\atracked\"\x9a\x03\n" +
 	"\vCreateTopic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1e\n" +
 	"\n" +
@@ -1588,17 +1666,23 @@ const file_actors_partition_partition_proto_rawDesc = "" +
 	"\x10unclean_election\x18\b \x01(\bR\x0funcleanElection\x12\x14\n" +
 	"\x05adopt\x18\t \x01(\bR\x05adopt\x128\n" +
 	"\bsettings\x18\n" +
-	" \x03(\v2\x1c.rivven.partition.v1.SettingR\bsettingsB\x0e\n" +
+	" \x03(\v2\x1c.rivven.partition.v1.SettingR\bsettings\x120\n" +
+	"\x05share\x18\v \x01(\v2\x1a.rivven.partition.v1.ShareR\x05shareB\x0e\n" +
 	"\f_epoch_floor\"1\n" +
 	"\aSetting\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value\"]\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"\x8f\x01\n" +
 	"\tGrowTopic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x02 \x01(\rR\n" +
 	"partitions\x12\x1c\n" +
-	"\tforwarded\x18\x03 \x01(\bR\tforwarded\"@\n" +
+	"\tforwarded\x18\x03 \x01(\bR\tforwarded\x120\n" +
+	"\x05share\x18\x04 \x01(\v2\x1a.rivven.partition.v1.ShareR\x05share\"e\n" +
+	"\x05Share\x12\x14\n" +
+	"\x05names\x18\x01 \x03(\tR\x05names\x12\x1a\n" +
+	"\bprefixes\x18\x02 \x03(\tR\bprefixes\x12*\n" +
+	"\x11replicas_per_node\x18\x03 \x01(\rR\x0freplicasPerNode\"@\n" +
 	"\fTopicCreated\x120\n" +
 	"\x05topic\x18\x01 \x01(\v2\x1a.rivven.partition.v1.TopicR\x05topic\"O\n" +
 	"\vDeleteTopic\x12\x12\n" +
@@ -1704,7 +1788,7 @@ func file_actors_partition_partition_proto_rawDescGZIP() []byte {
 }
 
 var file_actors_partition_partition_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_actors_partition_partition_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_actors_partition_partition_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_actors_partition_partition_proto_goTypes = []any{
 	(Code)(0),              // 0: rivven.partition.v1.Code
 	(*Partition)(nil),      // 1: rivven.partition.v1.Partition
@@ -1712,42 +1796,45 @@ var file_actors_partition_partition_proto_goTypes = []any{
 	(*CreateTopic)(nil),    // 3: rivven.partition.v1.CreateTopic
 	(*Setting)(nil),        // 4: rivven.partition.v1.Setting
 	(*GrowTopic)(nil),      // 5: rivven.partition.v1.GrowTopic
-	(*TopicCreated)(nil),   // 6: rivven.partition.v1.TopicCreated
-	(*DeleteTopic)(nil),    // 7: rivven.partition.v1.DeleteTopic
-	(*TopicDeleted)(nil),   // 8: rivven.partition.v1.TopicDeleted
-	(*ListTopics)(nil),     // 9: rivven.partition.v1.ListTopics
-	(*Topics)(nil),         // 10: rivven.partition.v1.Topics
-	(*DescribeTopic)(nil),  // 11: rivven.partition.v1.DescribeTopic
-	(*ReportSettled)(nil),  // 12: rivven.partition.v1.ReportSettled
-	(*ReportLoad)(nil),     // 13: rivven.partition.v1.ReportLoad
-	(*GroupLoad)(nil),      // 14: rivven.partition.v1.GroupLoad
-	(*UnsettledGroup)(nil), // 15: rivven.partition.v1.UnsettledGroup
-	(*SettledGroup)(nil),   // 16: rivven.partition.v1.SettledGroup
-	(*GetPlan)(nil),        // 17: rivven.partition.v1.GetPlan
-	(*Plan)(nil),           // 18: rivven.partition.v1.Plan
-	(*Split)(nil),          // 19: rivven.partition.v1.Split
-	(*ReplicaMove)(nil),    // 20: rivven.partition.v1.ReplicaMove
-	(*Failed)(nil),         // 21: rivven.partition.v1.Failed
-	(*anypb.Any)(nil),      // 22: google.protobuf.Any
+	(*Share)(nil),          // 6: rivven.partition.v1.Share
+	(*TopicCreated)(nil),   // 7: rivven.partition.v1.TopicCreated
+	(*DeleteTopic)(nil),    // 8: rivven.partition.v1.DeleteTopic
+	(*TopicDeleted)(nil),   // 9: rivven.partition.v1.TopicDeleted
+	(*ListTopics)(nil),     // 10: rivven.partition.v1.ListTopics
+	(*Topics)(nil),         // 11: rivven.partition.v1.Topics
+	(*DescribeTopic)(nil),  // 12: rivven.partition.v1.DescribeTopic
+	(*ReportSettled)(nil),  // 13: rivven.partition.v1.ReportSettled
+	(*ReportLoad)(nil),     // 14: rivven.partition.v1.ReportLoad
+	(*GroupLoad)(nil),      // 15: rivven.partition.v1.GroupLoad
+	(*UnsettledGroup)(nil), // 16: rivven.partition.v1.UnsettledGroup
+	(*SettledGroup)(nil),   // 17: rivven.partition.v1.SettledGroup
+	(*GetPlan)(nil),        // 18: rivven.partition.v1.GetPlan
+	(*Plan)(nil),           // 19: rivven.partition.v1.Plan
+	(*Split)(nil),          // 20: rivven.partition.v1.Split
+	(*ReplicaMove)(nil),    // 21: rivven.partition.v1.ReplicaMove
+	(*Failed)(nil),         // 22: rivven.partition.v1.Failed
+	(*anypb.Any)(nil),      // 23: google.protobuf.Any
 }
 var file_actors_partition_partition_proto_depIdxs = []int32{
 	1,  // 0: rivven.partition.v1.Topic.partitions:type_name -> rivven.partition.v1.Partition
 	4,  // 1: rivven.partition.v1.CreateTopic.settings:type_name -> rivven.partition.v1.Setting
-	2,  // 2: rivven.partition.v1.TopicCreated.topic:type_name -> rivven.partition.v1.Topic
-	2,  // 3: rivven.partition.v1.Topics.topics:type_name -> rivven.partition.v1.Topic
-	16, // 4: rivven.partition.v1.ReportSettled.groups:type_name -> rivven.partition.v1.SettledGroup
-	15, // 5: rivven.partition.v1.ReportSettled.unsettled:type_name -> rivven.partition.v1.UnsettledGroup
-	14, // 6: rivven.partition.v1.ReportLoad.groups:type_name -> rivven.partition.v1.GroupLoad
-	20, // 7: rivven.partition.v1.Plan.moves:type_name -> rivven.partition.v1.ReplicaMove
-	19, // 8: rivven.partition.v1.Plan.splits:type_name -> rivven.partition.v1.Split
-	20, // 9: rivven.partition.v1.Plan.waiting:type_name -> rivven.partition.v1.ReplicaMove
-	0,  // 10: rivven.partition.v1.Failed.code:type_name -> rivven.partition.v1.Code
-	22, // 11: rivven.partition.v1.Failed.first_reply:type_name -> google.protobuf.Any
-	12, // [12:12] is the sub-list for method output_type
-	12, // [12:12] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	6,  // 2: rivven.partition.v1.CreateTopic.share:type_name -> rivven.partition.v1.Share
+	6,  // 3: rivven.partition.v1.GrowTopic.share:type_name -> rivven.partition.v1.Share
+	2,  // 4: rivven.partition.v1.TopicCreated.topic:type_name -> rivven.partition.v1.Topic
+	2,  // 5: rivven.partition.v1.Topics.topics:type_name -> rivven.partition.v1.Topic
+	17, // 6: rivven.partition.v1.ReportSettled.groups:type_name -> rivven.partition.v1.SettledGroup
+	16, // 7: rivven.partition.v1.ReportSettled.unsettled:type_name -> rivven.partition.v1.UnsettledGroup
+	15, // 8: rivven.partition.v1.ReportLoad.groups:type_name -> rivven.partition.v1.GroupLoad
+	21, // 9: rivven.partition.v1.Plan.moves:type_name -> rivven.partition.v1.ReplicaMove
+	20, // 10: rivven.partition.v1.Plan.splits:type_name -> rivven.partition.v1.Split
+	21, // 11: rivven.partition.v1.Plan.waiting:type_name -> rivven.partition.v1.ReplicaMove
+	0,  // 12: rivven.partition.v1.Failed.code:type_name -> rivven.partition.v1.Code
+	23, // 13: rivven.partition.v1.Failed.first_reply:type_name -> google.protobuf.Any
+	14, // [14:14] is the sub-list for method output_type
+	14, // [14:14] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_actors_partition_partition_proto_init() }
@@ -1756,14 +1843,14 @@ func file_actors_partition_partition_proto_init() {
 		return
 	}
 	file_actors_partition_partition_proto_msgTypes[2].OneofWrappers = []any{}
-	file_actors_partition_partition_proto_msgTypes[12].OneofWrappers = []any{}
+	file_actors_partition_partition_proto_msgTypes[13].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_actors_partition_partition_proto_rawDesc), len(file_actors_partition_partition_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   21,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -52,6 +52,10 @@ type Kafka struct {
 	// Default: 4,096 for each GiB of memory, up to 65,536. The limit of open files can lower either number.
 	// [kafka.max_connections]
 	MaxConnections int
+
+	// ReplicasPerNode limits the partitions that teams create through Kafka's protocol. Once the nodes have so many
+	// replicas on average, the largest team is refused. Default: 10,000. [kafka.replicas_per_node]
+	ReplicasPerNode int
 }
 
 const maxCreatedPartitions = 1000
@@ -73,6 +77,9 @@ func (c Config) checkKafka(k *checker) {
 	}
 	if server.MaxConnections < 0 {
 		k.fault("kafka.max_connections", "is %d, want at least 1", server.MaxConnections)
+	}
+	if n := server.ReplicasPerNode; n < 0 || n > metadata.MaxPartitionsTotal {
+		k.fault("kafka.replicas_per_node", "is %d, not between 1 and %d", n, metadata.MaxPartitionsTotal)
 	}
 	if v := server.CompactDelete; v != "" && v != "clean" && v != "expire" {
 		k.fault("kafka.compact_delete", `is %s, not "clean" or "expire"`, shortQuote(v))

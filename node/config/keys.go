@@ -101,6 +101,11 @@ var settings = []setting{
 			"Default: 4,096 for each GiB of memory, up to 65,536. The limit of open files can lower either number.",
 		"20000",
 	},
+	{
+		"kafka.replicas_per_node", func(c *Config) any { return &c.Kafka.ReplicasPerNode },
+		"Once the nodes have so many replicas of partitions on average, the largest team can't create more. Default: 10,000.",
+		"20000",
+	},
 	{"kafka.create_partitions", func(c *Config) any { return &c.Kafka.CreatePartitions }, "If a client asks for a topic that doesn't exist, it is created with so many partitions. Default: it is refused.", "6"},
 	{"kafka.compact_delete", func(c *Config) any { return &c.Kafka.CompactDelete }, "With \"clean\", a new topic with cleanup.policy=compact,delete is compacted and has a retention, as in Kafka.\nWith \"expire\", it has only the retention, and takes records above 1 MiB. Default: \"clean\".", "clean"},
 

@@ -559,7 +559,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Kafka's groups or members are near their limit
-          description: At the limit, no team can start a new group.
+          description: At the limit, the largest users can't start new groups or members.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenkafkagroupslimit
 
       - alert: RivvenKafkaNodeLimit

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/hupe1980/rivven-cluster/node/cli"
+	"github.com/hupe1980/rivven-cluster/node/internal/fortests/signintest"
 )
 
 // TestDocs checks the manual against the code.
@@ -49,6 +50,7 @@ var standalonePages = []string{
 	"operate/kafka.md",
 	"operate/logs.md",
 	"operate/records.md",
+	"operate/teams.md",
 }
 
 // blockHeader returns the command that precedes a block in a script, and prints where it is from.
@@ -150,6 +152,10 @@ func runPage(t *testing.T, page string) {
 	script, want := pageScript(t, page)
 	if strings.Contains(script, "kcat ") {
 		needPrograms(t, "kcat")
+	}
+	if strings.Contains(script, "$issuer") {
+		needPrograms(t, "openssl")
+		script = fmt.Sprintf("issuer=%[1]s token_url=%[1]s/token secret=any\n", signintest.StartPlainIssuer(t).URL) + script
 	}
 	out := runCommands(t, script)
 	for _, text := range want {

@@ -95,6 +95,8 @@ func outcomeOf(answer kmsg.Response) string {
 			return fmt.Sprint("for ", (time.Duration(a.SessionLifetimeMillis) * time.Millisecond).Round(10*time.Minute))
 		}
 		return strings.TrimSpace(nameOf(a.ErrorCode) + " " + string(a.SASLAuthBytes))
+	case *kmsg.CreateTopicsResponse:
+		return nameOf(a.Topics[0].ErrorCode)
 	case *kmsg.MetadataResponse:
 		return nameOf(a.Topics[0].ErrorCode)
 	}
@@ -158,6 +160,9 @@ func TestAgainstKafkaSigningIn(t *testing.T) {
 		"an expired certificate":       withCertificate(c.clientCA.Issue("shop", -time.Hour)),
 		"a forged certificate":         withCertificate(signintest.NewCA(t, "company").Issue("shop", time.Hour)),
 	}
+	stories["100,000 partitions"] = withSASL(func() []kmsg.Request {
+		return []kmsg.Request{bearer, lasting("shop", time.Hour), creationRequest("shop-huge", 100_000, 1)}
+	})
 	stories["a certificate that expires"] = func(s signInSide) string {
 		return s.talk(s.certificates, c.clientCA.Issue("shop", 4*time.Second).Present(s.trust), ask, nil, ask)
 	}

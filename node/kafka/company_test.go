@@ -37,6 +37,12 @@ type company struct {
 
 // startCompany has the teams shop and billing. configure may be nil.
 func startCompany(t *testing.T, nodes int, issuer *signintest.Issuer, configure func(*node.Config)) *company {
+	c := newCompany(t, nodes, issuer, configure)
+	c.startAll()
+	return c
+}
+
+func newCompany(t *testing.T, nodes int, issuer *signintest.Issuer, configure func(*node.Config)) *company {
 	dir := t.TempDir()
 	core, logs := observer.New(zap.InfoLevel)
 	c := &company{
@@ -58,7 +64,6 @@ func startCompany(t *testing.T, nodes int, issuer *signintest.Issuer, configure 
 	}, node.WithLogger(zap.New(core)))
 	c.trust = &tls.Config{RootCAs: c.ca.Pool(), ServerName: "127.0.0.1"}
 	c.addTeams("shop", "billing")
-	c.startAll()
 	return c
 }
 
@@ -108,7 +113,11 @@ func (c *company) clientAs(team string, opts ...kgo.Opt) *kgo.Client {
 	mechanism := oauth.Oauth(func(context.Context) (oauth.Auth, error) {
 		return oauth.Auth{Token: c.issuer.Token(team)}, nil
 	})
-	return c.client(append(opts, kgo.DialTLSConfig(c.trust), kgo.SASL(mechanism))...)
+	own := []kgo.Opt{kgo.SeedBrokers(c.address(0)), kgo.DialTLSConfig(c.trust), kgo.SASL(mechanism)}
+	franz, err := kgo.NewClient(append(own, opts...)...)
+	must(c.t, err)
+	c.t.Cleanup(franz.Close)
+	return franz
 }
 
 func (c *company) adminAs(token func() string) *client.Client {

@@ -121,8 +121,8 @@ func TestOwnerOfTooManyGroupsIsNamed(t *testing.T) {
 		})
 	}
 	all.Wait()
-	other := c.dialAs("operator")
-	wantCode(t, "another team's group", commit(other, "billing"), kerr.PolicyViolation)
+	greedy := c.dialAs("greedy")
+	wantCode(t, "one too many", commit(greedy, "job-next"), kerr.PolicyViolation)
 	c.awaitFinding(client.CauseKafkaGroupsLimit, `groups, and the limit is 5000 ("greedy" has`)
 	if g, err := c.admin.KafkaGroup(c.ctx, "job-7"); err != nil || g.Owner != "greedy" {
 		t.Errorf("the group is %+v, error %v", g, err)
@@ -131,7 +131,7 @@ func TestOwnerOfTooManyGroupsIsNamed(t *testing.T) {
 		must(t, c.admin.DeleteKafkaGroup(c.ctx, fmt.Sprint("job-", i)))
 	}
 	c.awaitHealth()
-	wantCode(t, "the other team's next attempt", commit(other, "billing"), nil)
+	wantCode(t, "the next attempt", commit(greedy, "job-next"), nil)
 }
 
 func TestStatusTellsOfUnknownLagsAndMissingSpares(t *testing.T) {

@@ -26,6 +26,7 @@ import (
 type Client struct {
 	system *actor.ActorSystem
 	stale  bool
+	share  *partition.Share
 }
 
 // NewClient returns a client for the node that runs an actor system. It is the same as the node's method Topics.
@@ -33,7 +34,19 @@ func NewClient(system *actor.ActorSystem) *Client { return &Client{system: syste
 
 // Stale returns a client that reads this node's copy of the metadata. That works without a majority, but may
 // miss the latest changes. Otherwise a read sees every change that was committed before it began.
-func (c *Client) Stale() *Client { return &Client{system: c.system, stale: true} }
+func (c *Client) Stale() *Client { return &Client{system: c.system, stale: true, share: c.share} }
+
+// Within returns a client that creates and grows topics on behalf of a team. Beyond the team's share, that fails with
+// [partition.ErrInvalid] and the reason [partition.ReasonShare].
+func (c *Client) Within(share metadata.Share) *Client {
+	limited := *c
+	limited.share = &partition.Share{
+		Names:           share.Names,
+		Prefixes:        share.Prefixes,
+		ReplicasPerNode: uint32(share.ReplicasPerNode),
+	}
+	return &limited
+}
 
 // Config describes a new topic. Only Partitions is required.
 type Config struct {
@@ -56,14 +69,14 @@ type Config struct {
 // topic get leaders once their replicas have opened. Errors: [partition.ErrAlreadyExists], [partition.ErrNotEnoughNodes].
 // A program that needs a topic when it starts calls [Client.Ensure] instead.
 func (c *Client) Create(ctx context.Context, name string, cfg Config) error {
-	request, err := cfg.request(name)
+	request, err := cfg.request(name, c.share)
 	if err != nil {
 		return err
 	}
 	return c.control(ctx, request)
 }
 
-func (cfg Config) request(name string) (*partition.CreateTopic, error) {
+func (cfg Config) request(name string, share *partition.Share) (*partition.CreateTopic, error) {
 	id, err := hex.DecodeString(cfg.Adopt)
 	if err != nil || len(id) != 0 && len(id) != metadata.TopicIDSize {
 		return nil, invalid("the id to adopt is %.50q, want 32 hexadecimal digits", cfg.Adopt)
@@ -74,6 +87,7 @@ func (cfg Config) request(name string) (*partition.CreateTopic, error) {
 	return &partition.CreateTopic{
 		Name: name, Partitions: uint32(cfg.Partitions), ReplicationFactor: uint32(cfg.ReplicationFactor),
 		MinIsr: uint32(cfg.MinInSync), UncleanElection: cfg.UncleanElection, Id: id, Adopt: len(id) > 0, Settings: cfg.Settings.request(),
+		Share: share,
 	}, nil
 }
 
@@ -151,7 +165,7 @@ func (c *Client) AddPartitions(ctx context.Context, name string, total int) erro
 	if err := cmp.Or(checkName(name), checkRange("the number of partitions", total, 1, metadata.MaxPartitions)); err != nil {
 		return err
 	}
-	return c.control(ctx, &partition.GrowTopic{Name: name, Partitions: uint32(total)})
+	return c.control(ctx, &partition.GrowTopic{Name: name, Partitions: uint32(total), Share: c.share})
 }
 
 // Update lists the settings to change. A field with its zero value keeps the setting. See [Config] for their meaning.

@@ -36,7 +36,7 @@ const (
 // It fails at once if waiting wouldn't help, as with [partition.ErrInvalid] or when the node stops. If ctx ends first, the
 // error matches that of ctx, and says what was missing. After [partition.ErrUnknownOutcome] the topic may have been created.
 func (c *Client) Ensure(ctx context.Context, name string, cfg Config) error {
-	request, err := cfg.request(name)
+	request, err := cfg.request(name, c.share)
 	if err != nil {
 		return err
 	}

@@ -22,6 +22,7 @@ const (
 	// MaxIDBytes is the size of a producer's id, which must be UTF-8.
 	MaxIDBytes = 512
 	// MaxIDs is the number of ids that the ledger remembers, and MaxOpen the number of open transactions.
+	// Smaller users have a reserve beyond MaxOpen.
 	MaxIDs, MaxOpen = 1_000_000, 10_000
 	// MaxTopics and MaxReceivers limit one transaction.
 	MaxTopics, MaxReceivers = 1000, 32
@@ -106,7 +107,8 @@ func (x Refusal) Error() string {
 	case TooManyIDs:
 		return fmt.Sprintf("the cluster has %d transactional ids, which is the limit, and all are in use", MaxIDs)
 	case TooManyOpen:
-		return fmt.Sprintf("the cluster has %d open transactions, which is the limit: try again later", MaxOpen)
+		return fmt.Sprintf("the cluster has its limit of %d open transactions, and the reserve is for users with fewer: "+
+			"try again later", MaxOpen)
 	case TooLarge:
 		return fmt.Sprintf("a transaction may have %d topics, %d groups and %d KiB of offsets", MaxTopics, MaxReceivers, MaxMessageBytes>>10)
 	case ReceiverFull:

@@ -549,7 +549,7 @@ var (
 		Link:    "operate/kafka.md#limits",
 		Alert: &Alert{
 			Name: "RivvenKafkaGroupsLimit", For: 5 * time.Minute,
-			Description: "At the limit, no team can start a new group.",
+			Description: "At the limit, the largest users can't start new groups or members.",
 		},
 	})
 	KafkaNodeLimit = declare(Type{

@@ -148,6 +148,8 @@ cluster:
     # How many clients may be signed in at this node. Beyond that, the user with the most gives way.
     # Default: 4,096 for each GiB of memory, up to 65,536. The limit of open files can lower either number.
     # max_connections: 20000
+    # Once the nodes have so many replicas of partitions on average, the largest team can't create more. Default: 10,000.
+    # replicas_per_node: 20000
     # If a client asks for a topic that doesn't exist, it is created with so many partitions. Default: it is refused.
     # create_partitions: 6
     # With "clean", a new topic with cleanup.policy=compact,delete is compacted and has a retention, as in Kafka.

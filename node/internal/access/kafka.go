@@ -108,11 +108,29 @@ func (r Role) MayManage(topic string) bool { return r.lists(manageList, topic, c
 
 // covers reports whether an entry of a list stands for a name. The entry isn't empty.
 func covers(entry, name string) bool {
-	prefix, isPrefix := strings.CutSuffix(entry, wildcard)
-	if isPrefix || strings.Contains(prefixEndings, entry[len(entry)-1:]) {
+	if prefix, isPrefix := prefixOf(entry); isPrefix {
 		return strings.HasPrefix(name, prefix)
 	}
 	return name == entry
+}
+
+func prefixOf(entry string) (prefix string, isPrefix bool) {
+	prefix, hasWildcard := strings.CutSuffix(entry, wildcard)
+	return prefix, hasWildcard || strings.Contains(prefixEndings, entry[len(entry)-1:])
+}
+
+// TopicsToCreate returns the names and the prefixes of the topics that a [KafkaRole] can create, be it by managing them
+// or on their first use.
+func (r Role) TopicsToCreate() (names, prefixes []string) {
+	lists := r.KafkaNames()
+	for _, entry := range slices.Concat(lists.Manage, lists.Produce) {
+		if prefix, isPrefix := prefixOf(entry); isPrefix {
+			prefixes = append(prefixes, prefix)
+		} else {
+			names = append(names, entry)
+		}
+	}
+	return names, prefixes
 }
 
 // streamsSuffix matches what Kafka Streams appends to its application.id, which is also its group, to make a

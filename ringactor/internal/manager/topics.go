@@ -118,6 +118,9 @@ func (r *topicRequests) createTopic(ctx actor.Context, request *partition.Create
 		failure = needsFiles(t.Name)
 	}
 	if failure == nil {
+		failure = checkShare(state, request.GetShare(), 1, request.GetPartitions()*factor)
+	}
+	if failure == nil {
 		command.Assignments, failure = r.m.controller.assign(t, 0, request.GetPartitions())
 	}
 	if failure != nil {
@@ -125,6 +128,19 @@ func (r *topicRequests) createTopic(ctx actor.Context, request *partition.Create
 		return
 	}
 	r.proposeCreation(ctx, command, done)
+}
+
+// checkShare is exact, because the controller executes a request only when its copy has the effect of all earlier ones.
+// The repeat of a request that has taken effect adds nothing, and passes.
+func checkShare(state metadata.State, given *partition.Share, topics int, replicas uint32) *partition.Failed {
+	if given == nil || replicas == 0 {
+		return nil
+	}
+	share := metadata.Share{Names: given.Names, Prefixes: given.Prefixes, ReplicasPerNode: int(given.ReplicasPerNode)}
+	if err := share.Check(state, topics, int(replicas)); err != nil {
+		return &partition.Failed{Code: partition.CodeInvalid, Reason: partition.ReasonShare, Message: err.Error()}
+	}
+	return nil
 }
 
 func minimumRuleOf(request *partition.CreateTopic, level uint32) metadata.MinimumRule {
@@ -170,6 +186,10 @@ func (r *topicRequests) growTopic(ctx actor.Context, request *partition.GrowTopi
 		return
 	case state.PartitionCount()+int(want-t.Partitions) > metadata.MaxPartitionsTotal:
 		done(ctx, failed(partition.CodeInvalid, "topic %q can't have %d partitions: all topics together may have %d", t.Name, want, metadata.MaxPartitionsTotal))
+		return
+	}
+	if failure := checkShare(state, request.GetShare(), 0, (want-t.Partitions)*t.ReplicationFactor); failure != nil {
+		done(ctx, failure)
 		return
 	}
 	rest, failure := r.m.controller.assign(t, t.Partitions, want)

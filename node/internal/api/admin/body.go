@@ -5,14 +5,14 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"sync"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/fairshare"
 	"github.com/hupe1980/rivven-cluster/node/client"
 )
 
 const (
-	// maxBodyBytes limits the bodies of all running requests together.
+	// maxBodyBytes limits the bodies of all running requests together, without the reserve for smaller users.
 	maxBodyBytes = 64 << 20
 	// freeBodyBytes of each body don't count, so that large requests can't keep out ordinary ones,
 	// and no lease ends because of them.
@@ -37,20 +37,17 @@ var errNoRoom = &client.Error{
 // bodies counts what the running requests have read. What that decodes to is a small multiple.
 type bodies struct {
 	gauge actors.Gauge
-
-	mu    sync.Mutex
-	bytes int
+	bytes fairshare.Counter
 }
 
-// add reports whether n more bytes fit. A negative n releases them.
-func (b *bodies) add(n int) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.bytes+n > maxBodyBytes {
+// add reports whether n more bytes fit into a user's share. A negative n releases them.
+func (b *bodies) add(user string, n int) bool {
+	if n < 0 {
+		b.bytes.Add(user, n)
+	} else if !b.bytes.TryAdd(maxBodyBytes, user, n) {
 		return false
 	}
-	b.bytes += n
-	b.gauge.Set(float64(b.bytes))
+	b.gauge.Set(float64(b.bytes.Total()))
 	return true
 }
 
@@ -58,6 +55,7 @@ func (b *bodies) add(n int) bool {
 type countedBody struct {
 	io.ReadCloser
 	all         *bodies
+	user        string
 	weight      int
 	read, taken int
 }
@@ -66,7 +64,7 @@ func (b *countedBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	b.read += n
 	if more := b.weight*(b.read-freeBodyBytes) - b.taken; more > 0 {
-		if !b.all.add(more) {
+		if !b.all.add(b.user, more) {
 			b.release()
 			return 0, errNoRoom
 		}
@@ -77,7 +75,7 @@ func (b *countedBody) Read(p []byte) (int, error) {
 
 func (b *countedBody) release() {
 	if b.taken > 0 {
-		b.all.add(-b.taken)
+		b.all.add(b.user, -b.taken)
 		b.taken = 0
 	}
 }
@@ -89,7 +87,7 @@ func (s *Server) checked(of route) handler {
 		return serve
 	}
 	return func(w http.ResponseWriter, r *http.Request) error {
-		body := &countedBody{ReadCloser: r.Body, all: &s.bodies, weight: int(of.body)}
+		body := &countedBody{ReadCloser: r.Body, all: &s.bodies, user: teamOf(r).Name, weight: int(of.body)}
 		defer body.release()
 		r.Body = body // r is this route's own copy
 		err := serve(w, r)

@@ -99,6 +99,9 @@ func (s *Server) authorize(next http.Handler) http.Handler {
 		if s.cfg.Tokens != nil && needed.revocable {
 			serve = s.untilRevoked(next)
 		}
+		if principal.Role.IsTeam() {
+			serve = s.withinShare(serve)
+		}
 		switch {
 		case refusal != nil:
 			record.Result = string(refusal.Code)

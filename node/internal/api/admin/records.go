@@ -115,7 +115,7 @@ func (s recordHandlers) readRecords(w http.ResponseWriter, r *http.Request) erro
 	}
 	teamOf(r).censorRecords(page)
 	auditDetail(r, func() string { return describeRead(&q, page) })
-	return s.answerWithRecords(w, page)
+	return s.answerWithRecords(w, r, page)
 }
 
 // describeRead tells the audit stream how records were read. It leaves out what was searched for, which is users' data.
@@ -159,21 +159,21 @@ func (s recordHandlers) getRecord(w http.ResponseWriter, r *http.Request) error 
 	if err != nil {
 		return recordError(err)
 	}
-	return s.answerWithRecords(w, record)
+	return s.answerWithRecords(w, r, record)
 }
 
 // answerWithRecords counts an answer like the body of a request while it is sent. Otherwise each slow client could hold
 // megabytes.
-func (s recordHandlers) answerWithRecords(w http.ResponseWriter, answer any) error {
+func (s recordHandlers) answerWithRecords(w http.ResponseWriter, r *http.Request, answer any) error {
 	body, err := json.Marshal(answer)
 	if err != nil {
 		return fmt.Errorf("encoding the answer: %w", err)
 	}
 	if counted := len(body) - freeBodyBytes; counted > 0 {
-		if !s.bodies.add(counted) {
+		if !s.bodies.add(teamOf(r).Name, counted) {
 			return errNoRoom
 		}
-		defer s.bodies.add(-counted)
+		defer s.bodies.add(teamOf(r).Name, -counted)
 	}
 	setJSONHeaders(w.Header())
 	w.Header().Set("Content-Length", strconv.Itoa(len(body)))

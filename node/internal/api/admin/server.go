@@ -16,6 +16,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/fairshare"
 	"github.com/hupe1980/rivven-cluster/internal/web/incoming"
 	"github.com/hupe1980/rivven-cluster/node/internal/api/admin/console"
 	"github.com/hupe1980/rivven-cluster/node/internal/api/admin/internal/backend"
@@ -44,10 +45,12 @@ type Server struct {
 	streams     *streams.Streams
 	currency    *streams.Currency
 	bodies      bodies
-	owners      owners
-	bundles     enroll.Bundles
-	measuring   sync.Mutex // held by a performance check
-	api, health *http.Server
+	// teamRequests counts the running requests of each team.
+	teamRequests fairshare.Counter
+	owners       owners
+	bundles      enroll.Bundles
+	measuring    sync.Mutex // held by a performance check
+	api, health  *http.Server
 }
 
 // New returns a server that does not listen yet. The error lists everything that is missing in the configuration.
@@ -63,7 +66,7 @@ func New(cfg Config) (*Server, error) {
 	if system, ok := actors.From(cfg.System); ok {
 		s.metrics = system.Metrics()
 	}
-	s.bodies.gauge = s.metrics.Gauge("rivven_admin_body_bytes", "Bytes that count for the bodies of running requests to the admin API; at most 64 MiB.")
+	s.bodies.gauge = s.metrics.Gauge("rivven_admin_body_bytes", "Bytes that count for the bodies of running requests to the admin API; at most 80 MiB.")
 	s.currency = &streams.Currency{Check: s.checkCurrent, Patience: cfg.RequestTimeout}
 	s.streams = streams.New(s.metrics, s.currency)
 	s.keys = s.backend.Read

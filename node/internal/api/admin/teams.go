@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/hupe1980/rivven-cluster/internal/pacing/fairshare"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/access"
 	"github.com/hupe1980/rivven-cluster/node/internal/api/admin/internal/records"
@@ -22,7 +23,22 @@ type team struct{ access.Principal }
 type teamKey struct{}
 
 func withTeam(r *http.Request, p access.Principal) *http.Request {
-	return r.WithContext(context.WithValue(r.Context(), teamKey{}, team{p}))
+	ctx := fairshare.WithUser(r.Context(), p.Name)
+	return r.WithContext(context.WithValue(ctx, teamKey{}, team{p}))
+}
+
+// withinShare lets all teams together run half as many requests as the API has slots, so that operators always get through.
+func (s *Server) withinShare(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		name, limit := teamOf(r).Name, max(s.cfg.MaxRequests*2/5, 1) // its reserve makes that a half
+		if !s.teamRequests.TryAdd(limit, name, 1) {
+			w.Header().Set("Retry-After", "1")
+			s.refuse(w, r, client.CodeBusy, "too many of the team's requests are being served already: try again")
+			return
+		}
+		defer s.teamRequests.Add(name, -1)
+		next.ServeHTTP(w, r)
+	})
 }
 
 func teamOf(r *http.Request) team {

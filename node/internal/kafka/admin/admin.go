@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/hupe1980/rivven-cluster/internal/pacing/fairshare"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/cluster"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/errcode"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkalink"
@@ -37,6 +38,8 @@ type Handlers struct {
 	Topics  *cluster.Topics
 	Logs    *topiclog.Client
 	Meters  *meters.Meters
+	// Changes has ChangesAtOnce turns.
+	Changes *fairshare.Turns
 }
 
 func adminContext(c *wire.Call, timeoutMillis int32) (context.Context, context.CancelFunc) {

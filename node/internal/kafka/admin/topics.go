@@ -32,6 +32,7 @@ import (
 //   - We wait for the change to be committed, even if the request's timeout is 0.
 //   - A setting with a null value gets its default, and a name may differ from another only in dots and underscores.
 //   - A request that only validates gets no id.
+//   - A team gets POLICY_VIOLATION beyond its share, and an admin may ask for more partitions than Kafka allows.
 func (h *Handlers) CreateTopics(c *wire.Call, r *kmsg.CreateTopicsRequest, out *kmsg.CreateTopicsResponse) {
 	wanted, checkOnce := withoutRepeats(r.Topics, func(t kmsg.CreateTopicsRequestTopic) string { return t.Topic })
 	room, err := reserveConfigs(c, len(wanted))
@@ -51,7 +52,7 @@ func (h *Handlers) CreateTopics(c *wire.Call, r *kmsg.CreateTopicsRequest, out *
 					return err
 				}
 			}
-			created, err = h.createTopic(ctx, t, r.ValidateOnly)
+			created, err = h.createTopic(ctx, c, t, r.ValidateOnly)
 			return err
 		})
 		answer := kmsg.NewCreateTopicsResponseTopic()
@@ -71,7 +72,8 @@ type newTopic struct {
 	exists     bool
 }
 
-func (h *Handlers) createTopic(ctx context.Context, t kmsg.CreateTopicsRequestTopic, onlyCheck bool) (newTopic, error) {
+func (h *Handlers) createTopic(ctx context.Context, c *wire.Call, t kmsg.CreateTopicsRequestTopic,
+	onlyCheck bool) (newTopic, error) {
 	view, defaults := h.Brokers.Current(), h.Node.Config()
 	factor := cmp.Or(max(int(t.ReplicationFactor), 0), defaults.Partitioning.ReplicationFactor)
 	in := h.inheritance()
@@ -82,19 +84,22 @@ func (h *Handlers) createTopic(ctx context.Context, t kmsg.CreateTopicsRequestTo
 	}
 	created := newTopic{Topic: settings.Topic, partitions: cmp.Or(max(int(t.NumPartitions), 0), defaults.Kafka.CreatePartitions, 1), exists: !onlyCheck}
 	created.Settings = kafkasettings.WithDefaults(settings.Settings, defaults.LogDefaults, false) // as the controller will add them
-	if onlyCheck {
-		return created, nil
+	config := topic.Config{
+		Partitions:        created.partitions,
+		ReplicationFactor: max(int(t.ReplicationFactor), 0),
+		MinInSync:         updateOf(settings, in.level).MinInSync,
+		UncleanElection:   settings.UncleanElection,
+		Settings:          new(topic.Settings(settings.Settings)),
 	}
-	minimum := updateOf(settings, in.level).MinInSync
-	return created, asConfigError(h.Node.Topics().Create(ctx, t.Topic, topic.Config{
-		Partitions: created.partitions, ReplicationFactor: max(int(t.ReplicationFactor), 0), MinInSync: minimum,
-		UncleanElection: settings.UncleanElection, Settings: new(topic.Settings(settings.Settings)),
-	}))
+	g := growth{topics: 1, partitions: created.partitions, factor: factor}
+	create := func(topics *topic.Client) error { return topics.Create(ctx, t.Topic, config) }
+	return created, asConfigError(h.addWithinShare(ctx, c, g, onlyCheck, create))
 }
 
 // CreateWithDefaults creates a topic on its first use. The caller checks the client's role, and audits the change.
-func (h *Handlers) CreateWithDefaults(ctx context.Context, name string, partitions int) error {
-	_, err := h.createTopic(ctx, kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: int32(partitions), ReplicationFactor: -1}, false)
+func (h *Handlers) CreateWithDefaults(c *wire.Call, name string, partitions int) error {
+	t := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: int32(partitions), ReplicationFactor: -1}
+	_, err := h.createTopic(c.Ctx, c, t, false)
 	return err
 }
 
@@ -205,11 +210,15 @@ func (h *Handlers) deleteByName(ctx context.Context, answer *kmsg.DeleteTopicsRe
 		return unknownIfInvalid(err)
 	}
 	answer.TopicID = cluster.UUIDOf(d.ID)
-	return asDeletionError(h.Node.Topics().Delete(ctx, d.Name))
+	return asDeletionError(h.inTurn(ctx, func() error { return h.Node.Topics().Delete(ctx, d.Name) }))
 }
 
 // deleteByID passes the id on to the controller, so that it never deletes a later topic with the same name.
 func (h *Handlers) deleteByID(ctx context.Context, name string, id [16]byte) error {
+	if err := h.Changes.Take(ctx); err != nil {
+		return err
+	}
+	defer h.Changes.Release()
 	system := h.Node.System()
 	answer, err := live.Ask(ctx, system, system.NewLocalPID(actors.NameRing), &partition.DeleteTopic{Name: name, Id: id[:]})
 	if failure, ok := answer.(*partition.Failed); ok {
@@ -250,17 +259,19 @@ func (h *Handlers) CreatePartitions(c *wire.Call, r *kmsg.CreatePartitionsReques
 			if err := checkOnce(t); err != nil {
 				return err
 			}
-			switch _, partitions, err := h.Topics.Outline(ctx, t.Topic); {
+			outline, partitions, err := h.Topics.Outline(ctx, t.Topic)
+			switch {
 			case err != nil:
 				return unknownIfInvalid(err)
 			case int(t.Count) <= partitions || t.Count > metadata.MaxPartitions:
 				return errcode.Refuse(kerr.InvalidPartitions, "the topic has %d partitions, and can only grow, up to %d", partitions, metadata.MaxPartitions)
 			case len(t.Assignment) > 0:
 				return errAssignment
-			case r.ValidateOnly:
-				return nil
 			}
-			return h.Node.Topics().AddPartitions(ctx, t.Topic, int(t.Count))
+			g := growth{partitions: int(t.Count) - partitions, factor: outline.ReplicationFactor}
+			return h.addWithinShare(ctx, c, g, r.ValidateOnly, func(topics *topic.Client) error {
+				return topics.AddPartitions(ctx, t.Topic, int(t.Count))
+			})
 		})
 		out.Topics = append(out.Topics, kmsg.CreatePartitionsResponseTopic{Topic: t.Topic, ErrorCode: errcode.Of(err, kerr.RequestTimedOut), ErrorMessage: errcode.Message(err)})
 	}

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/fairshare"
 )
 
 // The node's memory budget for Kafka's clients is 256 MiB, in four pools. See DESIGN.md for why they can't deadlock.
@@ -25,8 +26,11 @@ const (
 // A Pool is a part of the memory budget. To rule out deadlocks, a request must hold nothing of a pool while it waits for it,
 // unless that comes back without the request's help.
 //
+// Each user who waits has a queue, and the queue that has been granted the fewest bytes is next. So a user with one claim
+// waits for about one claim of each other user, however many connections those have.
+//
 // A flood of large claims must not delay a quiet client, so they leave a sixteenth of the pool free, and the smallest waiter
-// goes first. Nobody starves: once the oldest waiter has been overtaken by a quarter of the pool, only small claims
+// of a queue goes first. Nobody starves: once the oldest waiter has been overtaken by a quarter of the pool, only small claims
 // pass it, and after half of the pool none do. A claim is small if it is at most 1/256 of the pool.
 //
 // Say that a pool of 1,600 bytes is full, and claims for 700, 160, 150, 140 and 170 arrive in this order. As memory comes back,
@@ -36,11 +40,20 @@ type Pool struct {
 	inUse    actors.Gauge
 	waits    actors.Counter
 
-	mu        sync.Mutex
-	used      int
+	mu     sync.Mutex
+	used   int
+	queues []*queue // none is empty
+}
+
+type queue struct {
+	user      string
 	waiters   []*waiter // the oldest first
 	overtaken int
+	// granted counts bytes. A new queue begins with the lowest count of the others, so that nobody saves up a lead.
+	granted int64
 }
+
+func byGranted(a, b *queue) int { return cmp.Compare(a.granted, b.granted) }
 
 type waiter struct {
 	bytes   int
@@ -56,7 +69,7 @@ func NewPool(name string, capacity int, metrics actors.Metrics) *Pool {
 	}
 }
 
-// Take waits for room. It fails only if ctx ends first.
+// Take waits for room, in the queue of the user of ctx. It fails only if ctx ends first.
 func (p *Pool) Take(ctx context.Context, bytes int) error {
 	p.mu.Lock()
 	if p.takeAtOnce(bytes) {
@@ -64,7 +77,8 @@ func (p *Pool) Take(ctx context.Context, bytes int) error {
 		return nil
 	}
 	w := &waiter{bytes: bytes, granted: make(chan struct{})}
-	p.waiters = append(p.waiters, w)
+	q := p.queueOf(fairshare.UserOf(ctx))
+	q.waiters = append(q.waiters, w)
 	p.grant()
 	p.mu.Unlock()
 	p.waits.Add(1)
@@ -76,13 +90,30 @@ func (p *Pool) Take(ctx context.Context, bytes int) error {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	i := slices.Index(p.waiters, w)
+	i := slices.Index(q.waiters, w)
 	if i < 0 {
 		return nil // it was granted meanwhile
 	}
-	p.waiters = slices.Delete(p.waiters, i, i+1)
+	p.remove(q, i)
 	p.grant()
 	return ctx.Err()
+}
+
+func (p *Pool) queueOf(user string) *queue {
+	if i := slices.IndexFunc(p.queues, func(q *queue) bool { return q.user == user }); i >= 0 {
+		return p.queues[i]
+	}
+	q := &queue{user: user}
+	if len(p.queues) > 0 {
+		q.granted = slices.MinFunc(p.queues, byGranted).granted
+	}
+	p.queues = append(p.queues, q)
+	return q
+}
+
+func (p *Pool) remove(q *queue, i int) {
+	q.waiters = slices.Delete(q.waiters, i, i+1)
+	p.queues = slices.DeleteFunc(p.queues, func(q *queue) bool { return len(q.waiters) == 0 })
 }
 
 // TryTake takes room only if that needs no waiting.
@@ -108,7 +139,7 @@ func (p *Pool) Adjust(bytes int) {
 func (p *Pool) IsContended() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return len(p.waiters) > 0 || p.used > p.Capacity
+	return len(p.queues) > 0 || p.used > p.Capacity
 }
 
 // Used returns the bytes that have been taken and not given back.
@@ -124,12 +155,12 @@ func (p *Pool) IsHalfFull() bool { return p.Used() > p.Capacity/2 }
 func (p *Pool) isSmall(bytes int) bool { return bytes <= p.Capacity/256 }
 
 func (p *Pool) takeAtOnce(bytes int) bool {
-	mayPass := p.isSmall(bytes) && p.overtaken < p.Capacity/2
-	if !p.fits(bytes) || len(p.waiters) > 0 && !mayPass {
+	refuses := func(q *queue) bool { return !p.isSmall(bytes) || q.overtaken >= p.Capacity/2 }
+	if !p.fits(bytes) || slices.ContainsFunc(p.queues, refuses) {
 		return false
 	}
-	if len(p.waiters) > 0 {
-		p.overtaken += bytes
+	for _, q := range p.queues {
+		q.overtaken += bytes
 	}
 	p.add(bytes)
 	return true
@@ -149,21 +180,23 @@ func (p *Pool) add(bytes int) {
 }
 
 func (p *Pool) grant() {
-	for len(p.waiters) > 0 {
-		next := p.waiters[0]
-		if p.overtaken < p.Capacity/4 {
-			next = slices.MinFunc(p.waiters, func(a, b *waiter) int { return cmp.Compare(a.bytes, b.bytes) })
+	for len(p.queues) > 0 {
+		q := slices.MinFunc(p.queues, byGranted)
+		next := q.waiters[0]
+		if q.overtaken < p.Capacity/4 {
+			next = slices.MinFunc(q.waiters, func(a, b *waiter) int { return cmp.Compare(a.bytes, b.bytes) })
 		}
 		if !p.fits(next.bytes) {
 			return
 		}
-		i := slices.Index(p.waiters, next)
+		i := slices.Index(q.waiters, next)
 		if i == 0 {
-			p.overtaken = 0
+			q.overtaken = 0
 		} else {
-			p.overtaken += next.bytes
+			q.overtaken += next.bytes
 		}
-		p.waiters = slices.Delete(p.waiters, i, i+1)
+		q.granted += int64(next.bytes)
+		p.remove(q, i)
 		p.add(next.bytes)
 		close(next.granted)
 	}

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/fairshare"
 )
 
 func TestPoolOrder(t *testing.T) {
@@ -37,6 +38,37 @@ func TestPoolOrder(t *testing.T) {
 	})
 }
 
+func TestUsersGetEqualBytes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := NewPool("test", 1600, actors.NoMetrics)
+		p.Adjust(1500)
+		granted := make(chan string, 200)
+		for _, user := range []struct {
+			name          string
+			claims, bytes int
+		}{{"a", 100, 200}, {"b", 4, 100}} {
+			for range user.claims {
+				go func() {
+					if p.Take(fairshare.WithUser(t.Context(), user.name), user.bytes) == nil {
+						granted <- user.name
+					}
+				}()
+			}
+			synctest.Wait()
+		}
+		order := ""
+		for len(order) < 8 {
+			p.Adjust(-100)
+			if synctest.Wait(); len(granted) > 0 {
+				order += <-granted
+			}
+		}
+		if want := "abbabbaa"; order != want {
+			t.Errorf("the order is %s, want %s", order, want)
+		}
+	})
+}
+
 func TestSmallClaimsStarveNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := NewPool("test", 1600, actors.NoMetrics)
@@ -57,11 +89,11 @@ func TestWaiterThatLeavesBlocksNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := NewPool("test", 100, actors.NoMetrics)
 		p.Adjust(50)
-		p.overtaken = 100
 		ctx, cancel := context.WithCancel(t.Context())
 		large, small := make(chan error), make(chan error)
 		go func() { large <- p.Take(ctx, 90) }()
 		synctest.Wait()
+		p.queues[0].overtaken = 100
 		go func() { small <- p.Take(t.Context(), 10) }()
 		synctest.Wait()
 		cancel()

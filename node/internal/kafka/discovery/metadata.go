@@ -2,7 +2,6 @@
 package discovery
 
 import (
-	"context"
 	"errors"
 	"sync"
 
@@ -25,7 +24,7 @@ type Handlers struct {
 	Topics  *cluster.Topics
 	Meters  *meters.Meters
 	// Create makes a topic with the cluster's defaults.
-	Create func(ctx context.Context, name string, partitions int) error
+	Create func(c *wire.Call, name string, partitions int) error
 
 	recent recentPartitions
 }
@@ -157,9 +156,12 @@ func (h *Handlers) mayCreate(c *wire.Call, name string) bool {
 }
 
 func (h *Handlers) create(c *wire.Call, name string) listing {
-	err := h.Create(c.Ctx, name, h.Node.Config().Kafka.CreatePartitions)
+	err := h.Create(c, name, h.Node.Config().Kafka.CreatePartitions)
 	if !errors.Is(err, partition.ErrAlreadyExists) {
 		c.Audit(name, errcode.Of(err, kerr.LeaderNotAvailable), "created on first use")
+		if errors.Is(err, kerr.PolicyViolation) { // the team's share is used up, which the log already says
+			return listing{name: name, err: err}
+		}
 		if err != nil { // the answer has no place for a text, so only the log can say why
 			h.Meters.Refused(meters.NotCreated, zap.String("remote", c.Remote()), zap.String("topic", name), zap.Error(err))
 			return listing{name: name, err: kerr.LeaderNotAvailable} // nodes may yet join

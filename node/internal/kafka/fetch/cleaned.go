@@ -17,13 +17,13 @@ func (h *Handlers) compressCleaned(ctx context.Context, q pageQuery, p *page) {
 	if codec == kafkabatch.None || codec > q.newestCodec || p.count == 0 || p.codec != kafkabatch.None {
 		return
 	}
-	select {
-	case u := <-h.Unpackers:
-		defer func() { h.Unpackers <- u }()
-		if packed, err := u.CompressBatches(codec, p.batches); err == nil && len(packed) < len(p.batches) {
-			budget.Recycle(p.batches)
-			p.batches, p.codec = packed, codec
-		}
-	case <-ctx.Done():
+	u, err := h.Unpackers.Take(ctx)
+	if err != nil {
+		return
+	}
+	defer h.Unpackers.Release(u)
+	if packed, err := u.CompressBatches(codec, p.batches); err == nil && len(packed) < len(p.batches) {
+		budget.Recycle(p.batches)
+		p.batches, p.codec = packed, codec
 	}
 }

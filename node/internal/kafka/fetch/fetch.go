@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/fairshare"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/budget"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/cluster"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/errcode"
@@ -47,8 +48,8 @@ type Handlers struct {
 	// Answers is the pool from which calls take the memory for their responses.
 	Answers   *budget.Pool
 	Unpackers records.Unpackers
-	// Readers has an element for each read of a log that runs on this node, and room for MaxReaders.
-	Readers chan struct{}
+	// Readers has MaxReaders turns, one for each read of a log that runs on this node.
+	Readers *fairshare.Turns
 
 	bounds boundsCache
 }
@@ -266,17 +267,12 @@ func (f *fetchRequest) collect() {
 // takeReaders returns how many of the node's readers the request has got. It waits only for the first, so that the queue
 // has one place for each client. While memory is short it takes no more, because their pages would be dropped.
 func (f *fetchRequest) takeReaders(wanted int) (count int) {
-	select {
-	case f.Readers <- struct{}{}:
-	case <-f.Ctx.Done():
+	if f.Readers.Take(f.Ctx) != nil {
 		return 0
 	}
-	for count = 1; count < wanted && len(f.Readers) < MaxReaders/2 && !f.Answers.IsContended(); count++ {
-		select {
-		case f.Readers <- struct{}{}:
-		default:
-			return count
-		}
+	count = 1
+	for count < wanted && !f.Answers.IsContended() && f.Readers.TakeSpare() {
+		count++
 	}
 	return count
 }
@@ -293,7 +289,7 @@ func (f *fetchRequest) readAll(unread []*slot) {
 		hurry()
 	}
 	f.InParallel(readers, func(int) {
-		defer func() { <-f.Readers }()
+		defer f.Readers.Release()
 		for ctx.Err() == nil {
 			s, room := f.reserveNext(&unread)
 			if s == nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/fairshare"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/realtime"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/budget"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkagroups"
@@ -17,8 +18,9 @@ import (
 )
 
 const (
-	// maxTails stays below the limit of readers in the log's client. Further partitions are read once for each request.
-	maxTails = 16000
+	// maxTails and its reserve stay below the limit of readers in the log's client. Further partitions are read once for
+	// each request.
+	maxTails = 12_800
 	// tailWait is how long a tail waits before it checks whether any client still asks for it.
 	tailWait = 30 * time.Second
 	// aheadTimeout is how long a tail keeps its page for a client to come.
@@ -47,7 +49,7 @@ type tail struct {
 	// wantsAll is the isolation level of its requests. A tail for committed records also waits at an open one, until the ledger wakes it.
 	wantsAll bool
 	cancel   context.CancelFunc
-	// user names the client that has started the tail, for the finding about the limit.
+	// user names the client that has started the tail, and towards whose share it counts.
 	user string
 
 	// tails.mu guards the rest.
@@ -71,7 +73,7 @@ type Tails struct {
 
 	mu    sync.Mutex
 	byKey map[topic.Key][]*tail
-	count int
+	count fairshare.Counter
 }
 
 // NewTails returns tails that end with ctx, and keep their pages in memory. The caller sets their client for logs before the first request.
@@ -89,7 +91,7 @@ func (ts *Tails) find(key topic.Key, offset uint64, wantsAll bool) *tail {
 }
 
 // ensure makes sure that a tail waits at a slot's offset, which the slot's last page or bounds have shown to be the end
-// of the log. It fails if the node has too many.
+// of the log. It fails if the client's user has too many.
 func (ts *Tails) ensure(s *slot, start uint64, by *wire.Call) bool {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
@@ -98,7 +100,7 @@ func (ts *Tails) ensure(s *slot, start uint64, by *wire.Call) bool {
 		t.confirmedAt = max(t.confirmedAt, s.confirmedAt)
 		return true
 	}
-	if ts.count >= maxTails {
+	if !ts.count.TryAdd(maxTails, by.User(), 1) {
 		ts.meters.Refused(meters.TooManyTails)
 		return false
 	}
@@ -106,7 +108,6 @@ func (ts *Tails) ensure(s *slot, start uint64, by *wire.Call) bool {
 	t := &tail{key: s.key, offset: s.offset, wantsAll: s.wantsAll, start: start, confirmedAt: s.confirmedAt,
 		user: by.User(), cancel: cancel, waiters: map[*fetchRequest]struct{}{}}
 	ts.byKey[s.key] = append(ts.byKey[s.key], t)
-	ts.count++
 	go ts.run(ctx, t, s.pageQuery)
 	return true
 }
@@ -207,7 +208,7 @@ func (ts *Tails) remove(t *tail) {
 	} else {
 		delete(ts.byKey, t.key)
 	}
-	ts.count--
+	ts.count.Add(t.user, -1)
 	if t.page != nil {
 		ts.memory.Adjust(-cap(t.page.batches))
 		t.page = nil

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/hupe1980/rivven-cluster/internal/pacing/fairshare"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkagroups"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkagroups/groupspb"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/wire"
@@ -89,7 +90,7 @@ func (h *Handlers) ListGroups(c *wire.Call, r *kmsg.ListGroupsRequest, out *kmsg
 	defer cancel()
 	view := h.Brokers.ForListener(c.ListenerIndex())
 	isWantedType, isWantedState := filterOf(r.TypesFilter), filterOf(r.StatesFilter)
-	err := c.Reserve(scanBytes + kafkagroups.MaxGroups*wire.ElementCost)
+	err := c.Reserve(scanBytes + fairshare.Most(kafkagroups.MaxGroups)*wire.ElementCost)
 	if err == nil {
 		err = h.Client.List(ctx, func(name string, g *groupspb.Group) {
 			groupType, state := kafkagroups.TypeOfGroup(g), kafkagroups.StateOfGroup(g)

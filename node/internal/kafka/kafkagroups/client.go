@@ -107,6 +107,7 @@ func (c *Client) await(ctx context.Context, group string, message proto.Message)
 }
 
 func (c *Client) admit(ctx context.Context, a *groupspb.Admit) error {
+	a.Owner = c.user
 	_, err := c.call(ctx, c.tracker.PID(""), &ringactor.Call{Message: a, Timeout: requestTimeout})
 	return err
 }

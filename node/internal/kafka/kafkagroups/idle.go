@@ -8,15 +8,17 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkagroups/groupspb"
 )
 
 // A group becomes idle after [Retention] without a member or a commit. Kafka would delete it then, but our logs may keep
 // their records for ever, and a client that begins at the end would skip them. So an idle group stays until a review
-// finds that its offsets point at nothing, or that the cluster needs its room.
+// finds that its offsets point at nothing, or that its own owner keeps making new groups. No user's offsets
+// ever go because of what another user does.
 
-// maxWithIdle is the number of groups above which idle ones go, the oldest first. It lies below the point at which the
-// limit of groups becomes a finding, so that forgotten groups never need an operator.
+// maxWithIdle is the number of groups above which an owner's idle ones go, the oldest first. It lies below the point at
+// which the limit of groups becomes a finding, so that a job with a new group for each run never needs an operator.
 const maxWithIdle = MaxGroups * 3 / 4
 
 // endRetention handles the reminder of a group without members.
@@ -42,15 +44,26 @@ func (g group) dropIfIdle(d *groupspb.DropIdle) Code {
 
 // idleGroup is a group as a review has found it.
 type idleGroup struct {
-	name    string
-	sinceMs int64
+	name, owner string
+	sinceMs     int64
 }
 
-// splitForRoom sorts the idle groups by age. It returns those that must make room among total groups, and the others.
-func splitForRoom(idle []idleGroup, total int) (surplus, kept []idleGroup) {
+// splitSurplus sorts the idle groups by age. It returns those whose owners have too many of all groups, and the others.
+func splitSurplus(idle []idleGroup, all []client.KafkaGroup) (surplus, kept []idleGroup) {
+	owned := Usage{}
+	for i := range all {
+		owned[all[i].Owner]++
+	}
 	slices.SortStableFunc(idle, func(a, b idleGroup) int { return cmp.Compare(a.sinceMs, b.sinceMs) })
-	count := min(max(total-maxWithIdle, 0), len(idle))
-	return idle[:count], idle[count:]
+	for _, g := range idle {
+		if owned[g.owner] > maxWithIdle {
+			owned[g.owner]--
+			surplus = append(surplus, g)
+		} else {
+			kept = append(kept, g)
+		}
+	}
+	return surplus, kept
 }
 
 // dropIdle deletes groups. The next review tries again where that fails.

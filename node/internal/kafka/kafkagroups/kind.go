@@ -48,7 +48,7 @@ var (
 
 // The limits.
 const (
-	// MaxGroups is the number of groups in a cluster.
+	// MaxGroups is the number of groups in a cluster, without the reserve for smaller users.
 	MaxGroups = 5000
 	// MaxMembers is the number of members of one group. All of them may wait for a deferred answer, of which a key can have 1,024.
 	MaxMembers = 1000
@@ -78,6 +78,7 @@ type Code int16
 const (
 	UnknownTopic         Code = 3
 	TooLarge             Code = 10 // a member's metadata, or the assignments
+	Loading              Code = 15 // COORDINATOR_NOT_AVAILABLE, after which clients try again
 	IllegalGeneration    Code = 22
 	InconsistentProtocol Code = 23
 	InvalidGroup         Code = 24

@@ -33,6 +33,8 @@ type reviewer struct {
 	reviews   uint64 // that have begun
 	cancel    func() // ends the step that runs
 	isStopped bool
+	// hasReviewed is also set after a review that has failed, so that a lost partition of groups keeps no others from forming.
+	hasReviewed bool
 	// stoppedGroups is how many groups waited for a reset at the last review.
 	stoppedGroups int
 	// usage is what was last reported about the limits.
@@ -95,13 +97,14 @@ func (st *sessionTracker) review(ctx actor.Context) {
 		err := st.client.List(ctx, func(name string, g *groupspb.Group) {
 			groups = append(groups, client.KafkaGroup{Name: name, Owner: g.Owner, MemberCount: len(g.Members)})
 			if g.IdleSinceMs != 0 && len(g.Members) == 0 {
-				idle = append(idle, idleGroup{name, g.IdleSinceMs})
+				idle = append(idle, idleGroup{name, g.Owner, g.IdleSinceMs})
 			}
 			for _, m := range g.Members {
 				members = append(members, &groupspb.Admit{Group: name, Member: m.Id, SessionMs: m.SessionMs})
 			}
 		})
 		return func(ctx actor.Context) {
+			st.hasReviewed = true
 			if err != nil {
 				st.reviewAfter(ctx, retryPause)
 				return
@@ -116,22 +119,28 @@ func (st *sessionTracker) review(ctx actor.Context) {
 // adopt watches all that a review has found, and forgets the groups that are gone.
 func (st *sessionTracker) adopt(ctx actor.Context, groups []client.KafkaGroup, members []*groupspb.Admit) {
 	for _, g := range groups {
-		st.watchGroup(g.Name)
+		st.watchGroup(g.Name, g.Owner)
 	}
 	for _, m := range members {
 		if g := st.groups[m.Group]; g.sessions[m.Member] == nil {
 			st.watchMember(ctx, g, m.Member, m.SessionMs)
 		}
 	}
-	maps.DeleteFunc(st.groups, func(_ string, g *watchedGroup) bool { return g.review < st.reviews && len(g.sessions) == 0 })
+	maps.DeleteFunc(st.groups, func(_ string, g *watchedGroup) bool {
+		isGone := g.review < st.reviews && len(g.sessions) == 0
+		if isGone {
+			st.charge(g, -1)
+		}
+		return isGone
+	})
 	st.groupCount.Set(float64(len(groups)))
 	st.memberCount.Set(float64(len(members)))
 }
 
 func (st *sessionTracker) measureLags(ctx actor.Context, groups []client.KafkaGroup, idle []idleGroup) {
 	st.step(ctx, reviewTimeout, func(ctx context.Context) func(actor.Context) {
-		surplus, kept := splitForRoom(idle, len(groups))
-		st.client.dropIdle(ctx, surplus, "the cluster needs room for other groups")
+		surplus, kept := splitSurplus(idle, groups)
+		st.client.dropIdle(ctx, surplus, "its owner has too many groups")
 		s := NewInspector(st.client).newSurvey()
 		s.addLags(ctx, groups, nil)
 		spent := slices.DeleteFunc(kept, func(g idleGroup) bool { return !s.isSpent[g.name] })

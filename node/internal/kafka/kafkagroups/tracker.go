@@ -10,6 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/internal/messages/nodeview"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/fairshare"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkagroups/groupspb"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
@@ -18,10 +19,14 @@ const (
 	// tick is the unit in which the tracker counts silence. It counts ticks rather than time, so that a pause of its own
 	// process ends no session.
 	tick = 500 * time.Millisecond
-	// maxSessions limits the members of all groups together.
+	// maxSessions limits the members of all groups together, without the reserve for smaller users.
 	maxSessions = 100_000
 	// maxExpiring limits the requests to remove members that are under way, and expireTimeout their time.
+	// It has a reserve too, so that the dead members of one owner don't keep those of another in their groups.
 	maxExpiring, expireTimeout = 64, time.Second
+	// Until its first review has ended, a tracker admits only so many groups and members of each owner. It doesn't know
+	// yet what they have, and an owner who keeps asking would otherwise take the others' reserve after each failover.
+	maxBlindGroups, maxBlindSessions = 50, MaxMembers
 	// maxExtensions is how often a session may begin again between two heartbeats because a node was lost. Two are
 	// enough for a node that becomes suspect and then dead. A node that keeps failing can't keep a dead member in its
 	// group: if a member with a session of 10 s dies, and nodes fail 9, 18 and 27 s later, it is removed after 28 s.
@@ -35,16 +40,18 @@ const (
 type sessionTracker struct {
 	client *Client
 	// groups also has the groups without members.
-	groups             map[string]*watchedGroup
-	sessions, expiring int
-	isTicking          bool
-	timer              actors.Timer
+	groups map[string]*watchedGroup
+	// These count groups, sessions and requests to remove members, by the owner of the group.
+	owned, sessions, expiring fairshare.Counter
+	isTicking                 bool
+	timer                     actors.Timer
 	reviewer
 }
 
 // watchedGroup is a group that counts towards MaxGroups. It is forgotten once it has no sessions and a whole review hasn't found it.
 type watchedGroup struct {
 	sessions map[string]*session // by member
+	owner    string
 	// review is the number of the last review that began before the group was admitted, or has found it.
 	review uint64
 }
@@ -104,16 +111,24 @@ func (st *sessionTracker) Receive(ctx actor.Context) {
 func (s *session) renew() { s.silence, s.extensions = 0, 0 }
 
 func (st *sessionTracker) admit(ctx actor.Context, a *groupspb.Admit) {
-	g := st.groups[a.Group]
+	g, owner := st.groups[a.Group], a.Owner
+	if g != nil {
+		owner = g.owner
+	}
+	isNewMember := a.Member != "" && (g == nil || g.sessions[a.Member] == nil)
 	switch {
-	case g == nil && len(st.groups) >= MaxGroups:
+	case !st.hasReviewed && g == nil && st.owned.Of(owner) >= maxBlindGroups,
+		!st.hasReviewed && isNewMember && st.sessions.Of(owner) >= maxBlindSessions:
+		ctx.Respond(answerWith(Loading))
+		return
+	case g == nil && !st.owned.Allows(MaxGroups, owner, 1):
 		ctx.Respond(answerWith(TooManyGroups))
 		return
-	case a.Member != "" && st.sessions >= maxSessions && (g == nil || g.sessions[a.Member] == nil):
+	case isNewMember && !st.sessions.Allows(maxSessions, owner, 1):
 		ctx.Respond(answerWith(GroupFull))
 		return
 	}
-	g = st.watchGroup(a.Group)
+	g = st.watchGroup(a.Group, owner)
 	if a.Member != "" {
 		s := st.watchMember(ctx, g, a.Member, a.SessionMs)
 		s.renew()
@@ -121,14 +136,26 @@ func (st *sessionTracker) admit(ctx actor.Context, a *groupspb.Admit) {
 	ctx.Respond(&groupspb.Answer{})
 }
 
-func (st *sessionTracker) watchGroup(name string) *watchedGroup {
+// watchGroup moves a known group to another owner, unless that is empty.
+func (st *sessionTracker) watchGroup(name, owner string) *watchedGroup {
 	g := st.groups[name]
 	if g == nil {
-		g = &watchedGroup{sessions: map[string]*session{}}
+		g = &watchedGroup{sessions: map[string]*session{}, owner: owner}
 		st.groups[name] = g
+		st.charge(g, 1)
+	} else if owner != "" && owner != g.owner {
+		st.charge(g, -1)
+		g.owner = owner
+		st.charge(g, 1)
 	}
 	g.review = st.reviews
 	return g
+}
+
+// charge adds a group and its sessions to what its owner has, or with the sign -1 takes them off.
+func (st *sessionTracker) charge(g *watchedGroup, sign int) {
+	st.owned.Add(g.owner, sign)
+	st.sessions.Add(g.owner, sign*len(g.sessions))
 }
 
 func (st *sessionTracker) watchMember(ctx actor.Context, g *watchedGroup, member string, sessionMs int32) *session {
@@ -136,7 +163,7 @@ func (st *sessionTracker) watchMember(ctx actor.Context, g *watchedGroup, member
 	if s == nil {
 		s = &session{}
 		g.sessions[member] = s
-		st.sessions++
+		st.sessions.Add(g.owner, 1)
 	}
 	s.timeout = time.Duration(sessionMs) * time.Millisecond
 	st.keepTicking(ctx)
@@ -144,7 +171,7 @@ func (st *sessionTracker) watchMember(ctx actor.Context, g *watchedGroup, member
 }
 
 func (st *sessionTracker) keepTicking(ctx actor.Context) {
-	if !st.isTicking && st.sessions > 0 {
+	if !st.isTicking && st.sessions.Total() > 0 {
 		st.isTicking = true
 		st.timer = actors.EnvOf(ctx).After(tick, ctx.Self(), tickDue{st})
 	}
@@ -169,7 +196,7 @@ func (st *sessionTracker) countSilence(ctx actor.Context) {
 		for _, member := range slices.Sorted(maps.Keys(g.sessions)) {
 			s := g.sessions[member]
 			s.silence += tick
-			if s.silence > s.timeout && !s.isExpiring && st.expiring < maxExpiring {
+			if s.silence > s.timeout && !s.isExpiring && st.expiring.Allows(maxExpiring, g.owner, 1) {
 				st.expire(ctx, name, member)
 			}
 		}
@@ -182,11 +209,12 @@ func (st *sessionTracker) expire(ctx actor.Context, group, member string) {
 	g := st.groups[group]
 	s := g.sessions[member]
 	s.isExpiring = true
-	st.expiring++
+	owner := g.owner
+	st.expiring.Add(owner, 1)
 	call := &ringactor.Call{Message: &groupspb.Expire{Member: member}, Timeout: expireTimeout}
 	actors.Ask(ctx, st.client.groups.PID(group), call, 2*expireTimeout, func(res any, _ error) {
 		s.isExpiring = false
-		st.expiring--
+		st.expiring.Add(owner, -1)
 		switch a, ok := res.(*groupspb.Answer); {
 		case !ok: // the group is unreachable, probably for the member too, so the member gets another whole session
 			s.silence = 0
@@ -194,7 +222,7 @@ func (st *sessionTracker) expire(ctx actor.Context, group, member string) {
 			s.silence = min(s.silence, s.timeout-time.Duration(a.RemainingMs)*time.Millisecond)
 		case s.silence > s.timeout: // otherwise it has been admitted again meanwhile
 			delete(g.sessions, member)
-			st.sessions--
+			st.sessions.Add(g.owner, -1)
 		}
 	})
 }

@@ -29,12 +29,10 @@ func (p *produceRequest) addAppendTimes() {
 func (p *produceRequest) readAppendTime(a *pendingAppend, deadline time.Time) int64 {
 	ctx, cancel := context.WithDeadline(p.Ctx, deadline)
 	defer cancel()
-	select {
-	case p.Readers <- struct{}{}:
-		defer func() { <-p.Readers }()
-	case <-ctx.Done():
+	if p.Readers.Take(ctx) != nil {
 		return records.NoTimestamp
 	}
+	defer p.Readers.Release()
 	found, err := a.readStored(ctx, p.Logs, topiclog.Cursor{TopicID: a.key.TopicID, Offset: a.offset}, 1)
 	if err != nil || len(found.Events) == 0 {
 		return records.NoTimestamp

@@ -82,12 +82,10 @@ func (in *intake) awaitMemory(cost int) error {
 func (in *intake) withPlain(use func(plain []byte, u *records.Unpacker) error) (err error) {
 	var u *records.Unpacker
 	if in.codec() != kafkabatch.None || in.topic.Codec != kafkabatch.None {
-		select {
-		case u = <-in.Unpackers:
-		case <-in.ctx.Done():
-			return in.ctx.Err()
+		if u, err = in.Unpackers.Take(in.ctx); err != nil {
+			return err
 		}
-		defer func() { in.Unpackers <- u }()
+		defer in.Unpackers.Release(u)
 	}
 	plain := in.header.Records
 	if in.codec() != kafkabatch.None {

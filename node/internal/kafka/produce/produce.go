@@ -15,6 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/kafkasettings"
 	"github.com/hupe1980/rivven-cluster/internal/messages/ledger"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/fairshare"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/budget"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/clock"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/cluster"
@@ -47,8 +48,8 @@ type Handlers struct {
 	// Batches is the memory for batches whose appends haven't ended.
 	Batches   *budget.Pool
 	Unpackers records.Unpackers
-	// Readers has an element for each read of a log that runs on this node. Fetch shares it.
-	Readers chan struct{}
+	// Readers has a turn for each read of a log that runs on this node. Fetch shares it.
+	Readers *fairshare.Turns
 }
 
 // produceRequest is one Produce request. It is read from the connection one batch at a time, and each batch is on its way to the

@@ -14,6 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/budget"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/cluster"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkatest"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafka/records"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
 
@@ -27,7 +28,7 @@ func TestBatchesThatWaitForMemoryHoldNoUnpacker(t *testing.T) {
 	large := strings.Repeat("x", 1_000_000)
 	synctest.Test(t, func(t *testing.T) {
 		h := handlersWithoutNode()
-		stored := make(chan string, 2*cap(h.Unpackers)+1)
+		stored := make(chan string, 2*records.MaxUnpackers+1)
 		produce := func(batch []byte) {
 			var a pendingAppend
 			if err := h.takeBatch(t.Context(), &a, &cluster.Topic{}, batch); err != nil {
@@ -38,7 +39,7 @@ func TestBatchesThatWaitForMemoryHoldNoUnpacker(t *testing.T) {
 		}
 		const flood = budget.Batches - budget.Batches/16
 		h.Batches.Adjust(flood)
-		for range 2 * cap(h.Unpackers) {
+		for range 2 * records.MaxUnpackers {
 			go produce(zipped(large))
 		}
 		synctest.Wait()
@@ -48,7 +49,7 @@ func TestBatchesThatWaitForMemoryHoldNoUnpacker(t *testing.T) {
 			t.Error("the quiet client's batch isn't the only one that has passed")
 		}
 		h.Batches.Adjust(-flood)
-		for range 2 * cap(h.Unpackers) {
+		for range 2 * records.MaxUnpackers {
 			if got := <-stored; got != large {
 				t.Errorf("after its wait, a record has %d bytes", len(got))
 			}

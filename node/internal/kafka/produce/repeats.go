@@ -78,12 +78,10 @@ func (a *pendingAppend) substituteStamp(ctx context.Context, h *Handlers, taken 
 
 // differsFromLog compares the batch with the records from a cursor on, as far as the log still has them.
 func (a *pendingAppend) differsFromLog(ctx context.Context, h *Handlers, at topiclog.Cursor) (bool, error) {
-	select {
-	case h.Readers <- struct{}{}:
-		defer func() { <-h.Readers }()
-	case <-ctx.Done():
-		return false, ctx.Err()
+	if err := h.Readers.Take(ctx); err != nil {
+		return false, err
 	}
+	defer h.Readers.Release()
 	if a.transaction != 0 { // the cleaner spares open records, so one that is gone belonged to another transaction
 		stored, err := topiclog.RawOf(h.Logs).TransactionAt(ctx, a.key.Topic, a.key.Partition, topiclog.Cursor{TopicID: at.TopicID, Offset: at.Offset})
 		if err != nil || stored != a.transaction {
@@ -127,13 +125,12 @@ func (a *pendingAppend) plainRecords(ctx context.Context, h *Handlers) ([]byte, 
 	if b.Codec() == kafkabatch.None {
 		return b.Records(), nil
 	}
-	select {
-	case u := <-h.Unpackers:
-		defer func() { h.Unpackers <- u }()
-		return u.Decompress(b.Codec(), b.Records(), make([]byte, a.plainBytes+1))
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	u, err := h.Unpackers.Take(ctx)
+	if err != nil {
+		return nil, err
 	}
+	defer h.Unpackers.Release(u)
+	return u.Decompress(b.Codec(), b.Records(), make([]byte, a.plainBytes+1))
 }
 
 // hasContent compares an event with a reader's present record. It ignores timestamps, which kafkajs sets again in each attempt.

@@ -2,6 +2,7 @@ package records
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 
@@ -13,27 +14,45 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/fairshare"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/budget"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/errcode"
 )
 
-// maxUnpackers is the number of batches that a node decompresses at once. That bounds the memory of the codecs themselves,
+// MaxUnpackers is the number of batches that a node decompresses at once. That bounds the memory of the codecs themselves,
 // which is outside the budget, and leaves processors for other clients.
-const maxUnpackers = 4
+const MaxUnpackers = 4
 
 // ErrOverflow means that the records don't fit the buffer. The client sees it only if that was the largest buffer.
 var ErrOverflow = errcode.Refuse(kerr.MessageTooLarge, "a batch may have %d MiB before compression", MaxLargeBytes>>20)
 
-// Unpackers holds the unpackers that are free. A user receives one, and sends it back when it is done.
-type Unpackers chan *Unpacker
+// Unpackers lends unpackers to the users in turn.
+type Unpackers struct {
+	turns *fairshare.Turns
+	free  chan *Unpacker
+}
 
 // NewUnpackers returns a full pool.
 func NewUnpackers() Unpackers {
-	free := make(Unpackers, maxUnpackers)
-	for range maxUnpackers {
+	free := make(chan *Unpacker, MaxUnpackers)
+	for range MaxUnpackers {
 		free <- &Unpacker{}
 	}
-	return free
+	return Unpackers{fairshare.NewTurns(MaxUnpackers), free}
+}
+
+// Take fails only if ctx ends before an unpacker is free.
+func (us Unpackers) Take(ctx context.Context) (*Unpacker, error) {
+	if err := us.turns.Take(ctx); err != nil {
+		return nil, err
+	}
+	return <-us.free, nil
+}
+
+// Release gives an unpacker back.
+func (us Unpackers) Release(u *Unpacker) {
+	us.free <- u
+	us.turns.Release()
 }
 
 // An Unpacker decompresses one batch at a time, and compresses it again if its topic wants another codec. It makes what it needs on first use.

@@ -34,6 +34,8 @@ type Conn struct {
 	// ctx ends when the client has gone.
 	ctx    context.Context
 	cancel context.CancelFunc
+	// userCtx is ctx with the name of the client's user. It changes only in requests that run alone.
+	userCtx context.Context
 
 	requests, answers budget.Account
 	// open has an element for each request that isn't answered yet.
@@ -86,6 +88,7 @@ func Violate(why meters.Reason, format string, args ...any) error {
 func newConn(s *Server, l *listener, socket net.Conn) *Conn {
 	c := &Conn{server: s, listener: l, socket: socket, in: bufio.NewReader(socket), remote: socket.RemoteAddr().String(), open: make(chan struct{}, maxPipelined)}
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
+	c.userCtx = c.ctx
 	c.queueEmptyAt = time.Now()
 	c.openedAt = s.Now()
 	c.requests.Pool = s.Requests

@@ -72,7 +72,7 @@ func (c *Conn) checkHeader(h header, size int) error {
 func (c *Conn) newCall(h header) *Call {
 	c.open <- struct{}{}
 	call := &Call{server: c.server, route: c.server.byKey[h.key], conn: c, header: h, Principal: c.authenticate(), Began: c.server.Now(), done: make(chan struct{})}
-	call.Ctx, call.cancel = context.WithCancel(c.ctx)
+	call.Ctx, call.cancel = context.WithCancel(c.userCtx)
 	call.arrivedAt = c.arrivedAt
 	call.RequestMemory.Account = &c.requests
 	call.AnswerMemory.Account = &c.answers

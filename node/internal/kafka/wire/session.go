@@ -7,6 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/hupe1980/rivven-cluster/internal/pacing/fairshare"
 	"github.com/hupe1980/rivven-cluster/node/internal/access"
 	"github.com/hupe1980/rivven-cluster/node/internal/access/localuser"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/meters"
@@ -51,7 +52,7 @@ func (c *Conn) beginSession() error {
 	case c.userRefusal != nil: // another user of the machine is treated like a client without a valid token
 		c.setToNow(&c.unauthenticatedSince)
 	case c.server.Tokens == nil:
-		c.server.seat(c, c.host())
+		c.belongTo(c.host())
 	case usesTLS:
 		if err := secure.Handshake(); err != nil {
 			return err
@@ -88,7 +89,13 @@ func (c *Conn) explainStranger() error {
 func (c *Conn) signInAs(principal access.Principal, proof access.Proof) {
 	c.identity.Store(&identity{principal.Name, proof})
 	c.unauthenticatedSince.Store(0)
-	c.server.seat(c, principal.Name)
+	c.belongTo(principal.Name)
+}
+
+// belongTo counts the connection and its requests towards a user's shares.
+func (c *Conn) belongTo(user string) {
+	c.userCtx = fairshare.WithUser(c.ctx, user)
+	c.server.seat(c, user)
 }
 
 // noteRefusedSignIn counts, logs and audits a refusal. The reason must be a constant error.

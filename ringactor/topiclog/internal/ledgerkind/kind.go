@@ -2,6 +2,7 @@
 //
 // It has one key, so each request sees all others whole, and a commit is one write. accounts.go follows a producer from
 // its Init to the end of a transaction, late.go refuses requests that were held up, and forgetting.go makes room for new ids.
+// shares.go keeps room for each user's transactions.
 // numbers.go says what each number means, failures.go stores the aborts, parcels.go brings offsets to their groups, losses.go
 // handles what a restore or a repair has made unknown, and views.go answers operators.
 package ledgerkind
@@ -49,6 +50,7 @@ var (
 	packItems  = ringactor.Items[uint64, *wrapperspb.BytesValue]("packs")  // by the first block, divided by packBlocks
 	queueItems = ringactor.Items[string, *emptypb.Empty]("queues")         // by account.placeName
 	userItems  = ringactor.Items[string, *wrapperspb.UInt64Value]("users") // the length of the queue, by queueName
+	shareItems = ringactor.Items[string, *wrapperspb.Int64Value]("shares") // open transactions, by a user who has a name
 )
 
 // numbered returns the name of an item that sorts by some text, and then by a number.

@@ -19,12 +19,15 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/node/internal/api/admin/console"
+	"github.com/hupe1980/rivven-cluster/node/internal/fortests/signintest"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
 )
 
 const token = "s3cret"
 
-func startNode(t *testing.T) *node.Node {
+func startNode(t *testing.T) *node.Node { return startNodeWithTokens(t, token) }
+
+func startNodeWithTokens(t *testing.T, tokenFile string) *node.Node {
 	t.Helper()
 	dir := t.TempDir()
 	ca, err := certs.NewCA("rivven", time.Now(), 0)
@@ -40,7 +43,7 @@ func startNode(t *testing.T) *node.Node {
 		t.Fatal(err)
 	}
 	path := func(name string) string { return filepath.Join(dir, name) }
-	for name, b := range map[string][]byte{"ca.pem": ca.CertificatePEM(), "node.pem": cert, "node.key": key, "token": []byte(token)} {
+	for name, b := range map[string][]byte{"ca.pem": ca.CertificatePEM(), "node.pem": cert, "node.key": key, "token": []byte(tokenFile)} {
 		if err := os.WriteFile(path(name), b, 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -54,6 +57,17 @@ func startNode(t *testing.T) *node.Node {
 	}
 	t.Cleanup(func() { _ = n.Shutdown(context.Background()) })
 	return n
+}
+
+func TestAnIssuersTokenLastsUntilItExpires(t *testing.T) {
+	u, issuer := newUser(t), signintest.StartPlainIssuer(t)
+	n := startNodeWithTokens(t, "read-only anna oauth "+issuer.URL+" anna")
+	u.Open("http://" + n.AdminAddress() + "/")
+	u.Wait("the form for the token", `document.activeElement?.id === "token"`)
+	issuer.SetLifetime(15 * time.Second)
+	u.enter(issuer.Token("anna"))
+	u.Wait("her name", `document.querySelector('header button[title^="anna has the role read-only"]')`)
+	u.shows("[role=alert]", "does not accept")
 }
 
 // TestPageInBrowser uses the page of a real node as an operator would: with a token, the keyboard, and while things happen.

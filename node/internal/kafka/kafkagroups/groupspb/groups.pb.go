@@ -2180,6 +2180,7 @@ type Admit struct {
 	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
 	Member        string                 `protobuf:"bytes,2,opt,name=member,proto3" json:"member,omitempty"`
 	SessionMs     int32                  `protobuf:"varint,3,opt,name=session_ms,json=sessionMs,proto3" json:"session_ms,omitempty"`
+	Owner         string                 `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"` // for a group that the tracker doesn't know yet
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2233,6 +2234,13 @@ func (x *Admit) GetSessionMs() int32 {
 		return x.SessionMs
 	}
 	return 0
+}
+
+func (x *Admit) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
 }
 
 // Renew tells the tracker of a heartbeat.
@@ -2674,12 +2682,13 @@ const file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\bmetadata\x18\x05 \x01(\fR\bmetadata\x12\x1e\n" +
 	"\n" +
 	"assignment\x18\x06 \x01(\fR\n" +
-	"assignment\"T\n" +
+	"assignment\"j\n" +
 	"\x05Admit\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x16\n" +
 	"\x06member\x18\x02 \x01(\tR\x06member\x12\x1d\n" +
 	"\n" +
-	"session_ms\x18\x03 \x01(\x05R\tsessionMs\"5\n" +
+	"session_ms\x18\x03 \x01(\x05R\tsessionMs\x12\x14\n" +
+	"\x05owner\x18\x04 \x01(\tR\x05owner\"5\n" +
 	"\x05Renew\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x16\n" +
 	"\x06member\x18\x02 \x01(\tR\x06member\"6\n" +

@@ -10,6 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/internal/messages/ledger"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/fairshare"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
@@ -89,13 +90,12 @@ func (p *part) goBack(lost *topiclog.LostError) client.SkippedRecords {
 // have replaced.
 func (s *Service) follow(ctx, patience context.Context, t Topic, c *cursor,
 	wait time.Duration) ([]client.SkippedRecords, error) {
-	select {
-	case s.followers <- struct{}{}:
-		defer func() { <-s.followers }()
-	default:
+	user := fairshare.UserOf(ctx)
+	if !s.followers.TryAdd(maxFollowers, user, 1) {
 		return nil, fail(client.CodeBusy,
 			"%d requests are following logs already: try again, or ask another node", maxFollowers)
 	}
+	defer s.followers.Add(user, -1)
 	replaced, err := s.extend(ctx, t, c)
 	hasNews := slices.ContainsFunc(c.parts, func(p part) bool { return p.remaining() > 0 && p.waitsFor == noObstacle })
 	if err != nil || hasNews || len(replaced) > 0 {

@@ -221,8 +221,8 @@ func TestSearchEndsWithItsCallerAndLetsOthersRead(t *testing.T) {
 		leave()
 	}
 	q := &client.RecordQuery{Search: &client.RecordSearch{Text: "tea"}}
-	if _, err := s.Read(ctx, ctx, logs.topic(), q); !errors.Is(err, context.Canceled) || logs.fetches != 2 || len(s.searches) != 0 {
-		t.Errorf("%v after %d fetches, with %d turns taken", err, logs.fetches, len(s.searches))
+	if _, err := s.Read(ctx, ctx, logs.topic(), q); !errors.Is(err, context.Canceled) || logs.fetches != 2 || s.searches.Taken() != 0 {
+		t.Errorf("%v after %d fetches, with %d turns taken", err, logs.fetches, s.searches.Taken())
 	}
 }
 

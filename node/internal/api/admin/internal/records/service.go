@@ -11,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/internal/messages/ledger"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/fairshare"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
@@ -67,9 +68,9 @@ func (t Topic) checkPartition(number *uint32) error {
 
 // Service serves all requests of a node, which share its limits. It is safe for concurrent use.
 type Service struct {
-	logs Logs
-	// Each channel has an element for each request that is using it.
-	searches, reads, followers chan struct{}
+	logs            Logs
+	searches, reads *fairshare.Turns
+	followers       fairshare.Counter
 	// work is how long one request may scan.
 	work time.Duration
 }
@@ -77,11 +78,10 @@ type Service struct {
 // New returns a service that is ready for use.
 func New(logs Logs) *Service {
 	return &Service{
-		logs:      logs,
-		searches:  make(chan struct{}, maxSearches),
-		reads:     make(chan struct{}, maxReads),
-		followers: make(chan struct{}, maxFollowers),
-		work:      maxWork,
+		logs:     logs,
+		searches: fairshare.NewTurns(maxSearches),
+		reads:    fairshare.NewTurns(maxReads),
+		work:     maxWork,
 	}
 }
 
@@ -163,25 +163,18 @@ func (s *Service) inTurn(ctx context.Context, work *scan) error {
 	if err := awaitTurn(ctx, turns); err != nil {
 		return err
 	}
-	defer func() { <-turns }()
+	defer turns.Release()
 	return work.run(ctx, s.work)
 }
 
-// awaitTurn waits in the order of arrival, for at most half of the time that the request has left.
-func awaitTurn(ctx context.Context, turns chan<- struct{}) error {
-	select {
-	case turns <- struct{}{}:
-		return nil
-	default:
-	}
+// awaitTurn waits for at most half of the time that the request has left.
+func awaitTurn(ctx context.Context, turns *fairshare.Turns) error {
 	ctx, cancel := context.WithTimeout(ctx, live.Remaining(ctx, time.Minute)/2)
 	defer cancel()
-	select {
-	case turns <- struct{}{}:
-		return nil
-	case <-ctx.Done():
+	if turns.Take(ctx) != nil {
 		return fail(client.CodeBusy, "the node is busy with other reads of records: try again, or ask another node")
 	}
+	return nil
 }
 
 // Get returns one whole record.
@@ -192,7 +185,7 @@ func (s *Service) Get(ctx context.Context, t Topic, partition uint32, offset uin
 	if err := awaitTurn(ctx, s.reads); err != nil {
 		return nil, err
 	}
-	defer func() { <-s.reads }()
+	defer s.reads.Release()
 	found, runs, err := s.logs.Inspect(ctx, t.Name, partition, topiclog.Cursor{TopicID: t.ID, Offset: offset}, 1)
 	if _, isGone := errors.AsType[*topiclog.LostError](err); err != nil && !isGone {
 		return nil, err
