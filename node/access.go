@@ -99,6 +99,6 @@ func problemOf(outages []oauth.Outage) actors.Problem {
 	return actors.Problem{
 		Message:  fmt.Sprintf("the node can't get the keys of the issuer %s, so %s", first.Issuer, effect),
 		Private:  first.Err.Error(),
-		NextStep: "check the issuer and its URL in the token file; if a private CA has certified it, set admin.oauth_ca",
+		NextStep: "check the issuer and its URL in the token file; if it has a private CA, set admin.oauth_ca",
 	}
 }

@@ -62,7 +62,7 @@ func (r *root) startHTTPServers(actor.Context) error {
 		return err
 	}
 	r.http = &httpServers{server: server, log: r.log, metrics: n.system.Metrics()}
-	if forKafka := maxKafkaConnections(n.cfg); forKafka > 0 { // a flood at these two ports must not keep its clients out
+	if forKafka := maxKafkaConnections(n.cfg); forKafka > 0 { // a flood here must not keep its clients out
 		r.http.maxConnections = max(filesystem.ShareDescriptors().Connections-kafkalink.WithLobby(forKafka), 2) / 2
 	}
 	if devhost.Of(n.System()) != nil { // the command dev listens, and passes the requests on

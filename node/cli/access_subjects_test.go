@@ -22,7 +22,8 @@ func TestAccessCreateAddsSubjects(t *testing.T) {
 	}{
 		{[]string{"--issuer", issuer, "--subject", "anna"}, "oauth " + issuer + ` "anna"`},
 		{[]string{"--client-ca", ca.File, "--subject", "cn = till, o=Acme"}, `cert certificate.pem "CN=till,O=Acme"`},
-		{[]string{"--client-ca", ca.File, "--subject-of", shop.KeyFile}, `cert certificate.pem "CN=shop,O=Acme\, Inc."`},
+		{[]string{"--client-ca", ca.File, "--subject-of", shop.KeyFile},
+			`cert certificate.pem "CN=shop,O=Acme\, Inc."`},
 		{[]string{"--subject", "anna"}, ""},
 		{[]string{"--issuer", issuer}, ""},
 		{[]string{"--issuer=", "--subject="}, ""}, // unset variables must not make a secret
@@ -30,7 +31,8 @@ func TestAccessCreateAddsSubjects(t *testing.T) {
 		{[]string{"--client-ca", shop.File, "--subject", "CN=a"}, ""},
 		{[]string{"--client-ca", ca.File, "--subject", "shop"}, ""},
 	} {
-		stdout, stderr, exit := run(t, append([]string{"access", "create", "a", "--read-only", "--file", beside}, c.flags...)...)
+		args := append([]string{"access", "create", "a", "--read-only", "--file", beside}, c.flags...)
+		stdout, stderr, exit := run(t, args...)
 		line, wantExit := "read-only a "+c.end+"\n", 0
 		if c.end == "" {
 			line, wantExit = "", cli.ExitUsage

@@ -43,8 +43,8 @@ type Config struct {
 	TLS *tls.Config
 	// Token is the bearer token. It is sent without TLS only to this machine.
 	Token string
-	// TokenSource replaces Token for a token that expires, such as one of an OAuth issuer. It is called for each request,
-	// also concurrently, so it should keep a token until that nears its end.
+	// TokenSource replaces Token for a token that expires, such as one of an OAuth issuer. It is called for each
+	// request, also concurrently, so it should keep a token until that nears its end.
 	TokenSource func(ctx context.Context) (string, error)
 	// Timeout limits one request to one node. Default 15 s.
 	Timeout time.Duration

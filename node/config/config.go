@@ -214,8 +214,8 @@ type Admin struct {
 	// read again when it changes. Default: none. [admin.token_file]
 	TokenFile string
 
-	// OAuthAudiences has the names by which issuers know this cluster. An OAuth token must have one of them in its claim
-	// "aud". The issuers themselves stand in TokenFile. Default: the cluster's name. [admin.oauth_audiences]
+	// OAuthAudiences has the names by which issuers know this cluster. An OAuth token must have one of them in its
+	// claim "aud". The issuers themselves stand in TokenFile. Default: the cluster's name. [admin.oauth_audiences]
 	OAuthAudiences []string
 
 	// OAuthCA is a PEM file with CAs that the node trusts for the HTTPS of issuers, beside those of the system.

@@ -74,8 +74,8 @@ var settings = []setting{
 	{"admin.token_file", func(c *Config) any { return &c.Admin.TokenFile }, "The file with the tokens that requests to the admin API must carry, one per line: ROLE NAME TOKEN. The roles are\nadmin and read-only; \"rivven-node access create\" makes such lines. The file is read again when it changes.", "/etc/rivven/tokens"},
 	{
 		"admin.oauth_audiences", func(c *Config) any { return &c.Admin.OAuthAudiences },
-		"An OAuth token must be meant for one of these audiences. Its issuer and its subject stand in the token_file.\n" +
-			"Default: the cluster's name.",
+		"An OAuth token must be meant for one of these audiences. Its issuer and its subject stand in the\n" +
+			"token_file. Default: the cluster's name.",
 		"[\"api://events-prod\"]",
 	},
 	{
@@ -103,7 +103,8 @@ var settings = []setting{
 	},
 	{
 		"kafka.replicas_per_node", func(c *Config) any { return &c.Kafka.ReplicasPerNode },
-		"Once the nodes have so many replicas of partitions on average, the largest team can't create more. Default: 10,000.",
+		"Once the nodes have so many replicas of partitions on average, the largest team can't create more.\n" +
+			"Default: 10,000.",
 		"20000",
 	},
 	{"kafka.create_partitions", func(c *Config) any { return &c.Kafka.CreatePartitions }, "If a client asks for a topic that doesn't exist, it is created with so many partitions. Default: it is refused.", "6"},

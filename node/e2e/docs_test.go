@@ -155,7 +155,8 @@ func runPage(t *testing.T, page string) {
 	}
 	if strings.Contains(script, "$issuer") {
 		needPrograms(t, "openssl")
-		script = fmt.Sprintf("issuer=%[1]s token_url=%[1]s/token secret=any\n", signintest.StartPlainIssuer(t).URL) + script
+		issuer := signintest.StartPlainIssuer(t).URL
+		script = fmt.Sprintf("issuer=%[1]s token_url=%[1]s/token secret=any\n", issuer) + script
 	}
 	out := runCommands(t, script)
 	for _, text := range want {

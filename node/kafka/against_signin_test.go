@@ -135,7 +135,9 @@ func TestAgainstKafkaSigningIn(t *testing.T) {
 		return func(s signInSide) string { return s.talk(s.certificates, client.Present(s.trust), ask) }
 	}
 	stories := map[string]func(signInSide) string{
-		"a token": withSASL(func() []kmsg.Request { return []kmsg.Request{bearer, lasting("shop", 20*time.Minute), ask} }),
+		"a token": withSASL(func() []kmsg.Request {
+			return []kmsg.Request{bearer, lasting("shop", 20*time.Minute), ask}
+		}),
 		"a token for a day": withSASL(func() []kmsg.Request {
 			return []kmsg.Request{bearer, lasting("shop", 24*time.Hour), ask}
 		}),

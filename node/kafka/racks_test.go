@@ -92,7 +92,9 @@ func (s *sources) OnFetchBatchRead(from kgo.BrokerMetadata, _ string, _ int32, b
 }
 
 // apartFrom returns what has come from the other brokers.
-func (s *sources) apartFrom(i int) int64 { return s[0].Load() + s[1].Load() + s[2].Load() - s[i].Load() }
+func (s *sources) apartFrom(i int) int64 {
+	return s[0].Load() + s[1].Load() + s[2].Load() - s[i].Load()
+}
 
 // zonedReader is a consumer that expects its records without a gap or a repeat.
 type zonedReader struct {

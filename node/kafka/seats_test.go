@@ -83,7 +83,7 @@ func TestTheLargestUserGivesWay(t *testing.T) {
 		countOpen(a[:2]) // these two are in use
 		b := open("b", 2)
 		if busy, quiet := countOpen(a[:2]), countOpen(a[2:4]); countOpen(b) != 2 || busy != 2 || quiet != 0 {
-			t.Fatalf("the second user has %d connections, and the first %d busy and %d quiet ones", countOpen(b), busy, quiet)
+			t.Fatalf("b has %d connections, and a has %d busy and %d quiet ones", countOpen(b), busy, quiet)
 		}
 		b = append(b, open("b", 2*testSeats)...)
 		c := open("c", 2*testSeats)

@@ -23,8 +23,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/internal/fortests/signintest"
 )
 
-// roundTrips is a client that writes to a topic and reads it in a group, until its first error. The programs in testdata
-// take the topic and their settings as arguments. They print the offset of each record that they read, and their error.
+// roundTrips is a client that writes to a topic and reads it in a group, until its first error. The programs in
+// testdata take the topic and their settings as arguments. They print the offset of each record that they read, and
+// their error.
 type roundTrips struct {
 	name string
 
@@ -90,7 +91,9 @@ func startJava(c *company, team, topic string, certificate *signintest.Certifica
 		"sasl.login.refresh.window.factor=0.5",
 	}
 	if certificate != nil {
-		settings = []string{"security.protocol=SSL", "ssl.keystore.type=PEM", "ssl.keystore.location=" + certificate.KeyFile}
+		settings = []string{
+			"security.protocol=SSL", "ssl.keystore.type=PEM", "ssl.keystore.location=" + certificate.KeyFile,
+		}
 	}
 	c.runProgram(report, append([]string{
 		"java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", filepath.Join(kafkaLibs(c.t), "*"),

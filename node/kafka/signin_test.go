@@ -70,7 +70,7 @@ func TestRefusedProofsAreLoggedWithoutTheirText(t *testing.T) {
 	password := signintest.SubjectOf("billing")
 	texts = append(texts, "CN=billing", "CN=mallory", "mallory's CA", "/other")
 	w := wire{t, tls.Client(c.dial(0), c.trust)}
-	wantCode(t, "a subject as the password", codeFor(saslMessage("\x00billing\x00"+password))(w), kerr.SaslAuthenticationFailed)
+	w.expect("a subject as the password", saslMessage("\x00billing\x00"+password), kerr.SaslAuthenticationFailed)
 	reasons["password"] = access.ErrUnknownToken
 	for reason, certificate := range map[error]*signintest.Certificate{
 		access.ErrForeignCertificate: signintest.NewCA(t, "mallory's CA").Issue("mallory", time.Hour),
@@ -103,7 +103,8 @@ func TestRefusedProofsAreLoggedWithoutTheirText(t *testing.T) {
 func TestSubjectsHaveRolesLikeSecrets(t *testing.T) {
 	t.Parallel()
 	c := startCompany(t, 1, signintest.StartIssuer(t), nil)
-	large := signintest.Sign(t, c.issuer.Key(), c.issuer.Claims("shop"), map[string]any{"groups": strings.Repeat("team,", 4000)})
+	groups := map[string]any{"groups": strings.Repeat("team,", 4000)}
+	large := signintest.Sign(t, c.issuer.Key(), c.issuer.Claims("shop"), groups)
 	byToken, _ := c.signIn(0, large)
 	// SASL counts if a client has a certificate too.
 	byBoth := c.dialWith(c.clientCA.Issue("operator", time.Hour))

@@ -107,8 +107,8 @@ func (x Refusal) Error() string {
 	case TooManyIDs:
 		return fmt.Sprintf("the cluster has %d transactional ids, which is the limit, and all are in use", MaxIDs)
 	case TooManyOpen:
-		return fmt.Sprintf("the cluster has its limit of %d open transactions, and the reserve is for users with fewer: "+
-			"try again later", MaxOpen)
+		return fmt.Sprintf("the cluster has its limit of %d open transactions, and the reserve is "+
+			"for users with fewer: try again later", MaxOpen)
 	case TooLarge:
 		return fmt.Sprintf("a transaction may have %d topics, %d groups and %d KiB of offsets", MaxTopics, MaxReceivers, MaxMessageBytes>>10)
 	case ReceiverFull:

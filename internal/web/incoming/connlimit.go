@@ -84,7 +84,8 @@ func LimitConnections(tcp net.Listener, m actors.Metrics) net.Listener {
 	return LimitConnectionsTo(tcp, 0, m)
 }
 
-// LimitConnectionsTo also gives the listener a limit of its own, unless most is 0. It then leaves the rest to the others.
+// LimitConnectionsTo also gives the listener a limit of its own, unless most is 0. It then leaves the rest to the
+// others.
 func LimitConnectionsTo(tcp net.Listener, most int, m actors.Metrics) net.Listener {
 	return &listener{
 		Listener: tcp, pool: process(), most: most, closed: make(chan struct{}),

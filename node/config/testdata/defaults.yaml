@@ -110,8 +110,8 @@ cluster:
     # The file with the tokens that requests to the admin API must carry, one per line: ROLE NAME TOKEN. The roles are
     # admin and read-only; "rivven-node access create" makes such lines. The file is read again when it changes.
     # token_file: /etc/rivven/tokens
-    # An OAuth token must be meant for one of these audiences. Its issuer and its subject stand in the token_file.
-    # Default: the cluster's name.
+    # An OAuth token must be meant for one of these audiences. Its issuer and its subject stand in the
+    # token_file. Default: the cluster's name.
     # oauth_audiences: ["api://events-prod"]
     # CAs for the HTTPS of those issuers, beside the system's. Default: none.
     # oauth_ca: /etc/rivven/company-ca.pem
@@ -148,7 +148,8 @@ cluster:
     # How many clients may be signed in at this node. Beyond that, the user with the most gives way.
     # Default: 4,096 for each GiB of memory, up to 65,536. The limit of open files can lower either number.
     # max_connections: 20000
-    # Once the nodes have so many replicas of partitions on average, the largest team can't create more. Default: 10,000.
+    # Once the nodes have so many replicas of partitions on average, the largest team can't create more.
+    # Default: 10,000.
     # replicas_per_node: 20000
     # If a client asks for a topic that doesn't exist, it is created with so many partitions. Default: it is refused.
     # create_partitions: 6

@@ -64,7 +64,7 @@ func ReadCAs(path string) (cas []*x509.Certificate, _ error) {
 			return nil, fmt.Errorf("%s: %w", path, err)
 		}
 		if ca.Version >= 3 && !ca.IsCA {
-			return nil, fmt.Errorf("%s contains %.200q, which is no CA: name the CA that has issued it", path, ca.Subject)
+			return nil, fmt.Errorf("%s contains %.200q, which is no CA: name its issuer", path, ca.Subject)
 		}
 		cas = append(cas, ca)
 	}
@@ -81,7 +81,8 @@ func certificateKey(ca *x509.Certificate, subject string) key {
 }
 
 // AskForCertificates makes a server ask its clients for a certificate while any line names one. A client may present
-// none, but the handshake fails if it presents one that isn't valid, or that no CA of the file has issued. t may be nil.
+// none, but the handshake fails if it presents one that isn't valid, or that no CA of the file has issued. t may be
+// nil.
 func (t *Tokens) AskForCertificates(server *tls.Config) {
 	if t == nil {
 		return

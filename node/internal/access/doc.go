@@ -18,8 +18,8 @@
 //	kafka:produce=orders  shop  cert   company-ca.pem             "CN=shop,O=Acme Inc."
 //	read-only             anna  oauth  https://login.example.com  "anna"
 //
-// A client's secret, token or certificate is checked once, and becomes a [Proof]. [Tokens.Lookup] finds the proof's line
-// again for each request, so all three are revoked in the same way.
+// A client's secret, token or certificate is checked once, and becomes a [Proof]. [Tokens.Lookup] finds the proof's
+// line again for each request, so all three are revoked in the same way.
 //
 // A role can be limited to kinds, as "caller:cart,order" is, and "+states" lets it read their
 // states: see [Role.With] and [Role.Permits]. A role such as "keys:jobs/,locks/" is limited to the

@@ -93,8 +93,8 @@ func hasStrayQuote(word string) bool {
 }
 
 var (
-	// subjectLine captures the method, the authority, the subject and the comment. Quotes know no escapes, because paths
-	// and subjects have backslashes of their own.
+	// subjectLine captures the method, the authority, the subject and the comment. Quotes know no escapes, because
+	// paths and subjects have backslashes of their own.
 	subjectLine = regexp.MustCompile(strings.NewReplacer("SPACE", `[\s\pZ]`, "WORD", `[^\s\pZ#"][^\s\pZ]*`).Replace(
 		`^SPACE*WORDSPACE+WORDSPACE+(WORD)SPACE+("[^"]*"|WORD)SPACE+("[^"]*"|WORD)(SPACE+#.*)?SPACE*$`))
 

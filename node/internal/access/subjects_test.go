@@ -43,7 +43,8 @@ func shake(t *testing.T, tokens *Tokens, client *signintest.Certificate) (Princi
 	defer ours.Close()
 	go func() {
 		defer theirs.Close()
-		tls.Client(theirs, client.Present(&tls.Config{RootCAs: own.Pool(), ServerName: "127.0.0.1"})).Read(make([]byte, 1))
+		trust := &tls.Config{RootCAs: own.Pool(), ServerName: "127.0.0.1"}
+		tls.Client(theirs, client.Present(trust)).Read(make([]byte, 1))
 	}()
 	server := tls.Server(ours, config)
 	if err := server.Handshake(); err != nil {
@@ -80,7 +81,8 @@ func TestACertificateNeedsItsSubjectAndItsCA(t *testing.T) {
 			t.Errorf("%s: got %q and %v, want %q and %v", c.what, got.Name, err, c.name, c.want)
 		}
 	}
-	if _, proof, _ := shake(t, tokens, company.Issue("shop", 48*time.Hour)); proof.Expires != company.TLS.Leaf.NotAfter {
+	_, proof, _ := shake(t, tokens, company.Issue("shop", 48*time.Hour))
+	if proof.Expires != company.TLS.Leaf.NotAfter {
 		t.Errorf("a certificate that outlives its CA expires at %v", proof.Expires)
 	}
 }
@@ -157,7 +159,7 @@ func TestATokenNeedsItsSubjectAndItsIssuer(t *testing.T) {
 	}{
 		{"its issuer", company.Token("shop"), "shop", nil},
 		{"the issuer of another line", partner.Token("shop"), "", ErrNoLine},
-		{"the key of another issuer", signintest.Sign(t, partner.Key(), company.Claims("shop")), "", oauth.ErrSignature},
+		{"another issuer's key", signintest.Sign(t, partner.Key(), company.Claims("shop")), "", oauth.ErrSignature},
 		{"an issuer without a line", company.BadTokens("shop")["foreign issuer"], "", ErrForeignIssuer},
 		{"another case", company.Token("Shop"), "", ErrNoLine},
 		{"a longer subject", company.Token("shop2"), "", ErrNoLine},
@@ -169,7 +171,8 @@ func TestATokenNeedsItsSubjectAndItsIssuer(t *testing.T) {
 		}
 	}
 	company.SetLifetime(10 * 365 * 24 * time.Hour)
-	if proof, err := tokens.Bearer(t.Context(), company.Token("shop")); err != nil || time.Until(proof.Expires) > time.Hour {
+	proof, err := tokens.Bearer(t.Context(), company.Token("shop"))
+	if err != nil || time.Until(proof.Expires) > time.Hour {
 		t.Errorf("a token for ten years is trusted until %v: %v", proof.Expires, err)
 	}
 }
@@ -201,10 +204,10 @@ func TestNoPasswordMatchesASubject(t *testing.T) {
 func TestLinesWithSubjectsAsPeopleTypeThem(t *testing.T) {
 	const issuer = "https://issuer.invalid/acme"
 	for line, want := range map[string]Subject{
-		"admin a oauth " + issuer + " auth0|17#2":                  {ByOAuth, issuer, "auth0|17#2"},
-		"\tadmin\ta\toauth\t\"" + issuer + "\"\u00a0anna # Anna ":  {ByOAuth, issuer, "anna"},
-		`admin a cert ca.pem CN=shop,O=Acme`:                       {ByCertificate, "ca.pem", "CN=shop,O=Acme"},
-		`admin a cert "C:\Our CAs\ca.pem" "cn = a, OU=T #2" # "x"`: {ByCertificate, `C:\Our CAs\ca.pem`, "CN=a,OU=T #2"},
+		"admin a oauth " + issuer + " auth0|17#2":                 {ByOAuth, issuer, "auth0|17#2"},
+		"\tadmin\ta\toauth\t\"" + issuer + "\"\u00a0anna # Anna ": {ByOAuth, issuer, "anna"},
+		`admin a cert ca.pem CN=shop,O=Acme`:                      {ByCertificate, "ca.pem", "CN=shop,O=Acme"},
+		`admin a cert "C:\Our CAs\ca.pem" "cn=a, OU=T #2" # "x"`:  {ByCertificate, `C:\Our CAs\ca.pem`, "CN=a,OU=T #2"},
 	} {
 		if entries, plain, err := parseTokens([]byte(line)); err != nil || plain || entries[0].subject != want {
 			t.Errorf("%s: got %+v, %v", line, entries, err)

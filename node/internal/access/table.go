@@ -164,7 +164,8 @@ func parseEntry(line tokenLine) (e entry, plain bool, err error) {
 			"password: write %s or %s", certificateForm, oauthForm)
 	}
 	if len(token) > maxTokenBytes {
-		return entry{}, false, fmt.Errorf("the token of %s has %d bytes, at most %d are allowed", e.principal.Name, len(token), maxTokenBytes)
+		return entry{}, false, fmt.Errorf("the token of %s has %d bytes, at most %d are allowed",
+			e.principal.Name, len(token), maxTokenBytes)
 	}
 	text, hashed := strings.CutPrefix(token, hashPrefix)
 	if !hashed {
@@ -173,7 +174,8 @@ func parseEntry(line tokenLine) (e entry, plain bool, err error) {
 	}
 	hash, err := hex.DecodeString(text)
 	if err != nil || copy(e.hash[:], hash) != sha256.Size || len(hash) != sha256.Size {
-		return entry{}, false, fmt.Errorf("the hash of %s is not %d hexadecimal digits", e.principal.Name, 2*sha256.Size)
+		return entry{}, false, fmt.Errorf("the hash of %s is not %d hexadecimal digits",
+			e.principal.Name, 2*sha256.Size)
 	}
 	return e, false, nil
 }

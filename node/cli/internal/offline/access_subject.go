@@ -23,7 +23,8 @@ type subjectFlags struct {
 func (s *subjectFlags) addTo(c *cobra.Command) {
 	f := c.Flags()
 	f.StringVar(&s.issuer, "issuer", "", "accept OAuth tokens of the issuer with this `URL`")
-	f.StringVar(&s.clientCA, "client-ca", "", "accept certificates of the CAs in this PEM `file`,\nwhich each node needs too")
+	f.StringVar(&s.clientCA, "client-ca", "",
+		"accept certificates of the CAs in this PEM `file`,\nwhich each node needs too")
 	f.StringVar(&s.subject, "subject", "", "the `subject` of those tokens or certificates")
 	f.StringVar(&s.subjectOf, "subject-of", "", "take the subject from the certificate in this `file`")
 }

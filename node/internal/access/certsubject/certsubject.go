@@ -73,7 +73,7 @@ func Parse(text string) (string, error) {
 		for _, typed := range splitUnescaped(part, '+') {
 			a, err := parseAttribute(typed)
 			if err != nil {
-				return "", fmt.Errorf(`part %d of the subject %w: want a subject such as "CN=shop,O=Acme\, Inc."`, i+1, err)
+				return "", fmt.Errorf(`part %d of the subject %w: want one such as "CN=shop,O=Acme\, Inc."`, i+1, err)
 			}
 			attributes = append(attributes, a)
 		}

@@ -32,7 +32,7 @@ func CheckIssuer(issuer string) error {
 	u, err := url.Parse(issuer)
 	switch {
 	case err != nil || u.Host == "" || u.User != nil || strings.ContainsAny(issuer, `?# "`):
-		return errors.New(`the issuer is no URL such as https://login.example.com/realms/acme: give the tokens' claim "iss"`)
+		return errors.New(`the issuer is no URL such as https://login.example.com: give the tokens' claim "iss"`)
 	case !isProtected(u):
 		return errors.New("the issuer's URL needs https, unless it is on loopback")
 	case strings.HasSuffix(issuer, discoveryPath):

@@ -18,7 +18,8 @@ func TestKeysComeOnlyFromAVerifiedIssuer(t *testing.T) {
 	if _, err := fetchKeys(t.Context(), issuer.URL, ""); err == nil {
 		t.Error("an issuer with an unknown CA is trusted")
 	}
-	if _, err := fetchKeys(t.Context(), issuer.URL+"/", issuer.CAFile); !strings.Contains(fmt.Sprint(err), "calls itself") {
+	_, err := fetchKeys(t.Context(), issuer.URL+"/", issuer.CAFile)
+	if !strings.Contains(fmt.Sprint(err), "calls itself") {
 		t.Errorf("a slash too many gives %v", err)
 	}
 }

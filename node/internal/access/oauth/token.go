@@ -32,7 +32,8 @@ const (
 
 // algorithms has neither "none" nor HMAC, for which a forger could use a public key as the secret.
 var algorithms = []jose.SignatureAlgorithm{
-	jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512, jose.EdDSA,
+	jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512,
+	jose.ES256, jose.ES384, jose.ES512, jose.EdDSA,
 }
 
 // Token is what a JWT says about itself. None of it counts before [Verifier.Verify] has accepted it.

@@ -27,7 +27,8 @@ func withTeam(r *http.Request, p access.Principal) *http.Request {
 	return r.WithContext(context.WithValue(ctx, teamKey{}, team{p}))
 }
 
-// withinShare lets all teams together run half as many requests as the API has slots, so that operators always get through.
+// withinShare lets all teams together run half as many requests as the API has slots, so that operators always get
+// through.
 func (s *Server) withinShare(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		name, limit := teamOf(r).Name, max(s.cfg.MaxRequests*2/5, 1) // its reserve makes that a half

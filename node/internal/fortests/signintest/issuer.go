@@ -174,7 +174,7 @@ func (i *Issuer) serve(w http.ResponseWriter, r *http.Request) {
 		if !hasBasic {
 			id = r.FormValue("client_id")
 		}
-		answer = map[string]any{"access_token": i.Token(id), "token_type": "Bearer", "expires_in": int(lifetime.Seconds())}
+		answer = map[string]any{"access_token": i.Token(id), "token_type": "Bearer", "expires_in": lifetime.Seconds()}
 	case isDown:
 		http.Error(w, "down", http.StatusServiceUnavailable)
 		return

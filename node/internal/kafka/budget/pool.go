@@ -26,12 +26,12 @@ const (
 // A Pool is a part of the memory budget. To rule out deadlocks, a request must hold nothing of a pool while it waits for it,
 // unless that comes back without the request's help.
 //
-// Each user who waits has a queue, and the queue that has been granted the fewest bytes is next. So a user with one claim
-// waits for about one claim of each other user, however many connections those have.
+// Each user who waits has a queue, and the queue that has been granted the fewest bytes is next. So a user with one
+// claim waits for about one claim of each other user, however many connections those have.
 //
 // A flood of large claims must not delay a quiet client, so they leave a sixteenth of the pool free, and the smallest waiter
-// of a queue goes first. Nobody starves: once the oldest waiter has been overtaken by a quarter of the pool, only small claims
-// pass it, and after half of the pool none do. A claim is small if it is at most 1/256 of the pool.
+// of a queue goes first. Nobody starves: once the oldest waiter has been overtaken by a quarter of the pool, only small
+// claims pass it, and after half of the pool none do. A claim is small if it is at most 1/256 of the pool.
 //
 // Say that a pool of 1,600 bytes is full, and claims for 700, 160, 150, 140 and 170 arrive in this order. As memory comes back,
 // 140, 150 and 160 are granted. They add up to more than 400, so the 700 is next, and the 170 has to wait for it.

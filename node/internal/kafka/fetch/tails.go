@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// maxTails and its reserve stay below the limit of readers in the log's client. Further partitions are read once for
-	// each request.
+	// maxTails and its reserve stay below the limit of readers in the log's client. Further partitions are read once
+	// for each request.
 	maxTails = 12_800
 	// tailWait is how long a tail waits before it checks whether any client still asks for it.
 	tailWait = 30 * time.Second

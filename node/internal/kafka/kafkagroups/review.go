@@ -33,7 +33,8 @@ type reviewer struct {
 	reviews   uint64 // that have begun
 	cancel    func() // ends the step that runs
 	isStopped bool
-	// hasReviewed is also set after a review that has failed, so that a lost partition of groups keeps no others from forming.
+	// hasReviewed is also set after a review that has failed, so that a lost partition of groups keeps no others from
+	// forming.
 	hasReviewed bool
 	// stoppedGroups is how many groups waited for a reset at the last review.
 	stoppedGroups int

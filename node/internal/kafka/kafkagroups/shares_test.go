@@ -25,7 +25,8 @@ func TestFailoversKeepTheReserveOfGroups(t *testing.T) {
 						continue
 					}
 					next++
-					switch err := via(w, 1+i%3).For("greedy").Commit(ctx, fmt.Sprint(next), outsider, offsetsAt(0, 1)); {
+					err := via(w, 1+i%3).For("greedy").Commit(ctx, fmt.Sprint(next), outsider, offsetsAt(0, 1))
+					switch {
 					case err == nil:
 						created++
 					case errors.Is(err, kafkagroups.TooManyGroups):
@@ -41,7 +42,7 @@ func TestFailoversKeepTheReserveOfGroups(t *testing.T) {
 			w.RunFor(25 * time.Second)
 		}
 		isOver = true
-		w.Require("a greedy user stays out of the reserve", created <= kafkagroups.MaxGroups+150, "it has %d groups", created)
+		w.Require("a greedy user stays out of the reserve", created <= kafkagroups.MaxGroups+150, "%d groups", created)
 		err := via(w, 1).For("billing").Commit(context.Background(), "billing", outsider, offsetsAt(0, 1))
 		w.Require("another user gets a group", err == nil, "%v", err)
 	})

@@ -58,7 +58,10 @@ func New(metrics actors.Metrics, log *zap.Logger) *Meters {
 		refusals:        map[Reason]actors.Counter{},
 		loggedAt:        map[Reason]time.Time{},
 	}
-	for _, why := range []Reason{TooManyConnections, TooLarge, Malformed, Unsupported, FailedHandshake, NotSignedIn, Expired, Forbidden, Idle, Stalled, CutOff, AfterPause, TooManyTails, OverShare, NotCreated, Panicked} {
+	for _, why := range []Reason{
+		TooManyConnections, TooLarge, Malformed, Unsupported, FailedHandshake, NotSignedIn, Expired, Forbidden, Idle,
+		Stalled, CutOff, AfterPause, TooManyTails, OverShare, NotCreated, Panicked,
+	} {
 		m.refusals[why] = metrics.Counter("rivven_kafka_refusals_total", "Requests, batches and connections of Kafka's clients that were refused or ended.", "reason", string(why))
 	}
 	return m

@@ -52,7 +52,8 @@ func (c *Conn) noteFailedHandshake(err error) {
 	}
 	if reason := access.CertificateRefusal(err); reason != nil {
 		c.noteRefusedSignIn(access.Proof{}, reason, "TLS", "ssl_authentication_failed")
-		// With TLS 1.3 the client has already sent a request. Closing now would reset the connection, and lose the alert.
+		// With TLS 1.3 the client has already sent a request. Closing now would reset the connection, and lose the
+		// alert.
 		if bare := secure.NetConn(); bare.SetReadDeadline(time.Now().Add(lingerTimeout)) == nil {
 			_, _ = io.Copy(io.Discard, bare) // any end will do
 		}

@@ -29,7 +29,8 @@ var (
 type sasl struct {
 	// usesBearer is what the last handshake has agreed on. Otherwise the mechanism is PLAIN.
 	usesBearer bool
-	// expectsBareToken means that the next message is SASL's own, without a header, as after version 0 of the handshake.
+	// expectsBareToken means that the next message is SASL's own, without a header, as after version 0 of the
+	// handshake.
 	expectsBareToken bool
 	// signedInAs is the name with which SASL has succeeded on this connection, or "".
 	signedInAs string

@@ -28,8 +28,8 @@ var errNotSignedIn = errors.New("the client has no valid token: use SASL PLAIN w
 // session is what a connection knows about its client. It changes only in requests that run alone, so it needs no lock.
 type session struct {
 	sasl
-	// localUser has opened the connection, and userRefusal says why that user isn't served. Both are set before the first
-	// request, and only if the server checks users.
+	// localUser has opened the connection, and userRefusal says why that user isn't served. Both are set before the
+	// first request, and only if the server checks users.
 	localUser   localuser.User
 	userRefusal error
 	// unknownCertificate is a valid certificate that has no line, or nil.

@@ -50,7 +50,7 @@ var (
 	packItems  = ringactor.Items[uint64, *wrapperspb.BytesValue]("packs")  // by the first block, divided by packBlocks
 	queueItems = ringactor.Items[string, *emptypb.Empty]("queues")         // by account.placeName
 	userItems  = ringactor.Items[string, *wrapperspb.UInt64Value]("users") // the length of the queue, by queueName
-	shareItems = ringactor.Items[string, *wrapperspb.Int64Value]("shares") // open transactions, by a user who has a name
+	shareItems = ringactor.Items[string, *wrapperspb.Int64Value]("shares") // open transactions, by user
 )
 
 // numbered returns the name of an item that sorts by some text, and then by a number.

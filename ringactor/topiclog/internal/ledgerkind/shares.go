@@ -10,9 +10,9 @@ import (
 
 // No transaction is ever aborted for room, so the user with the most open ones is the first who can't begin another.
 //
-// An account's user changes only in an Init, which has ended its transaction before. So each transaction is taken off the
-// count to which it was added. The user without a name isn't counted, and has whatever the others don't. That covers the
-// cluster's own consumers, clients without tokens, and all accounts of firstFormat.
+// An account's user changes only in an Init, which has ended its transaction before. So each transaction is taken off
+// the count to which it was added. The user without a name isn't counted, and has whatever the others don't. That
+// covers the cluster's own consumers, clients without tokens, and all accounts of firstFormat.
 
 func (b book) countOpen(user string, change int64) {
 	if user == "" {
