@@ -46,6 +46,8 @@ var exempt = []string{
 	"node/coord/context.go",                // a context has a channel; it waits for none
 	// It walks a message with protobuf's Range. The order only decides which of several new fields an error names.
 	"raftactor/applier/fields.go",
+	// Only the goroutines of servers wait for turns.
+	"internal/pacing/fairshare/turns.go",
 	// They schedule the goroutines of tasks.
 	"testkit/world/task.go", "testkit/world/wait.go", "testkit/world/context.go", "testkit/world/content.go",
 }

@@ -127,13 +127,12 @@ func (st *sessionTracker) adopt(ctx actor.Context, groups []client.KafkaGroup, m
 			st.watchMember(ctx, g, m.Member, m.SessionMs)
 		}
 	}
-	maps.DeleteFunc(st.groups, func(_ string, g *watchedGroup) bool {
-		isGone := g.review < st.reviews && len(g.sessions) == 0
-		if isGone {
+	for _, name := range slices.Sorted(maps.Keys(st.groups)) {
+		if g := st.groups[name]; g.review < st.reviews && len(g.sessions) == 0 {
 			st.charge(g, -1)
+			delete(st.groups, name)
 		}
-		return isGone
-	})
+	}
 	st.groupCount.Set(float64(len(groups)))
 	st.memberCount.Set(float64(len(members)))
 }
