@@ -84,7 +84,7 @@ func (c *cluster) metadataLeader(ctx context.Context) (int32, error) {
 	return int32(group.Leader), nil
 }
 
-// profile begins the CPU profiles of our nodes, if the round asks for them. The function that it returns waits for their files.
+// profile begins the profiles of our nodes, if the round asks for them. The function that it returns waits for their files.
 func (c *cluster) profile(ctx context.Context, r runner.Round) (await func() error) {
 	if r.Profile == "" || r.System != rivven || r.Program != "" {
 		return func() error { return nil }
@@ -96,32 +96,39 @@ func (c *cluster) profile(ctx context.Context, r runner.Round) (await func() err
 			if r.TCP {
 				name = "tcp-" + name
 			}
-			url := fmt.Sprintf("http://%s/debug/pprof/profile?seconds=%d", c.servers[i].adminAddress, max(r.For/time.Second, 1))
-			return c.download(ctx, url, filepath.Join(r.Profile, name))
+			return runner.Together(2, func(sort int) error {
+				url := fmt.Sprintf("http://%s/debug/pprof/%s?seconds=%d",
+					c.servers[i].adminAddress, []string{"profile", "allocs"}[sort], max(r.For/time.Second, 1))
+				return c.download(ctx, url, filepath.Join(r.Profile, []string{"", "allocs-"}[sort]+name))
+			})
 		})
 	}()
 	return func() error { return <-done }
 }
 
 func (c *cluster) download(ctx context.Context, url, file string) error {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	content, err := c.get(ctx, url)
 	if err != nil {
 		return err
+	}
+	return os.WriteFile(file, content, 0o600)
+}
+
+func (c *cluster) get(ctx context.Context, url string) ([]byte, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return nil, err
 	}
 	if c.token != "" {
 		request.Header.Set("Authorization", "Bearer "+c.token)
 	}
 	response, err := http.DefaultClient.Do(request)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer func() { _ = response.Body.Close() }()
 	if response.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s answers with %s", url, response.Status)
+		return nil, fmt.Errorf("%s answers with %s", url, response.Status)
 	}
-	content, err := io.ReadAll(response.Body)
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(file, content, 0o600)
+	return io.ReadAll(response.Body)
 }

@@ -8,8 +8,10 @@ import (
 	"context"
 	"errors"
 	"flag"
+	"fmt"
 	"maps"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -55,8 +57,9 @@ type workload struct {
 
 const (
 	smallBytes = 100
-	// fullBatch is about the number of records in a batch of the default size.
+	// fullBatch is about the number of records in a batch of the default size, and smallBatch in one of 16 KiB.
 	fullBatch     = 960
+	smallBatch    = 15
 	defaultLinger = 10 * time.Millisecond
 )
 
@@ -72,6 +75,12 @@ var (
 	manyLogs      = workload{name: "partitions", partitions: 1000, codec: kgo.Lz4Compression(), linger: defaultLinger, open: 16_000, run: 1}
 	failover      = workload{name: "failover", partitions: 16, open: 16, isImpatient: true}
 
+	randomBatches = smallBatches.random()
+	spreadBatches = smallBatches.spreadOver(1000)
+	widestBatches = smallBatches.spreadOver(3000)
+	spreadRandom  = randomBatches.spreadOver(1000)
+	widestRandom  = randomBatches.spreadOver(3000)
+
 	oneTransactor    = workload{name: "transactions/1", partitions: 1, isSmall: true, open: 1, isTransactional: true}
 	tunedTransactor  = workload{name: "transactions/1/tuned", partitions: 1, isSmall: true, open: 1, isTransactional: true, hasShortBackoff: true}
 	manyTransactors  = workload{name: "transactions/16", partitions: 16, isSmall: true, open: 16, isTransactional: true}
@@ -80,9 +89,29 @@ var (
 	ledgerSize       = workload{name: "ledger/size", partitions: 1, open: 1, emptyProducers: 128, abortsATenth: true, emptyTransactions: 1_000_000}
 )
 
+// spreadOver fills one batch after the other, as Kafka's sticky partitioner does, so that they keep their size.
+func (w workload) spreadOver(partitions int) workload {
+	w.name += fmt.Sprintf("/%dk", partitions/1000)
+	w.partitions = partitions
+	w.run = smallBatch
+	w.open = 16_000
+	return w
+}
+
+func (w workload) random() workload {
+	w.name += "/random"
+	w.isRandom = true
+	w.codec = kgo.NoCompression()
+	return w
+}
+
 var limits = map[string][]runner.Limit{
 	"backlog/tls":   {{Against: syncingKafka, AtLeast: 1.2}, {Against: defaultKafka, AtLeast: 1.2}},
 	"backlog/bytes": {{AtMost: 1.05}},
+
+	"batches/random/allocated": {{AtMost: 3}},
+	"large/allocated":          {{AtMost: 3}},
+	"backlog/random/allocated": {{AtMost: 0.5}},
 
 	"transactions/1":          {{Against: defaultKafka, AtLeast: 2}},
 	"transactions/16":         {{Against: defaultKafka, AtLeast: 2}},
@@ -126,7 +155,7 @@ func (b *bench) cases(systems []string) (cases []runner.Case) {
 		if s.workload != failover && s.workload != tunedTransactor {
 			delete(c.Measure, fastKafka)
 		}
-		if s.emptyProducers > 0 { // Kafka has no ledger
+		if s.emptyProducers > 0 || strings.HasSuffix(c.Name, "/allocated") { // Kafka has no ledger, and no heap of Go's
 			maps.DeleteFunc(c.Measure, func(system string, _ runner.Measure) bool { return system != rivven })
 		}
 		c.Limits = limits[c.Name]
@@ -144,6 +173,12 @@ func (b *bench) cases(systems []string) (cases []runner.Case) {
 		c.Name += "/tls"
 		c.Slow = w != backlog
 		add(c, setup{workload: w, hasTLS: true}, w.round())
+	}
+	for _, w := range []workload{randomBatches, spreadBatches, widestBatches, spreadRandom, widestRandom} {
+		add(runner.Case{Name: w.name, Unit: "1/s", Per: "1,000 records", Slow: true}, setup{workload: w}, w.round())
+	}
+	for _, w := range []workload{randomBatches, largeBatches, randomBacklog} {
+		add(runner.Case{Name: w.name + "/allocated", Unit: "count", Slow: true}, setup{workload: w}, (*session).countAllocations)
 	}
 	for _, w := range []workload{oneTransactor, tunedTransactor, manyTransactors, committedBacklog} {
 		add(runner.Case{Name: w.name, Unit: "1/s", Per: "1,000 transactions", Slow: w == committedBacklog}, setup{workload: w}, w.round())
