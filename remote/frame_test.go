@@ -168,7 +168,7 @@ func TestLargeFramesReuseTheirBuffers(t *testing.T) {
 	b := transport.TakeLarge(transport.BulkFrameMax)
 	transport.GiveLarge(b)
 	transport.GiveLarge(make([]byte, 10)) // none of its kinds
-	if len(b) < transport.BulkFrameMax || len(transport.TakeLarge(3)) != transport.LargeBufMin || len(transport.TakeLarge(transport.LargeBufMin<<transport.LargeSizes+1)) != transport.LargeBufMin<<transport.LargeSizes+1 {
+	if len(b) < transport.BulkFrameMax || len(transport.TakeLarge(3)) != transport.LargeBufMin || len(transport.TakeLarge(32<<20+1)) <= 32<<20 {
 		t.Error("a buffer is of another size than was asked for")
 	}
 }

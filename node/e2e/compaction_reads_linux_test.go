@@ -143,6 +143,60 @@ func TestCleaningLeavesATableThatIsCheapToUse(t *testing.T) {
 	k.noPanics()
 }
 
+func TestCleaningReadsATableWithoutRepeatsAtMostOnceAfterARestart(t *testing.T) {
+	const sizeMB = 62
+	k := startRewrittenTable(t, 1)
+	emptyMB := k.restartAll()
+	k.create()
+	if k.writeKilobytes(sizeMB*1000, sizeMB*1000) > 0 {
+		t.FailNow()
+	}
+	// If the producer was faster than the first leader's cleaner, the table has yet to get its first scan.
+	for _, limitMB := range []float64{1.5 * sizeMB, sizeMB / 10} {
+		restartMB := k.restartAll() - emptyMB
+		t.Logf("the table adds %.1f MB to the %.0f that a rolling restart reads", restartMB, emptyMB)
+		if restartMB > limitMB {
+			t.Errorf("want at most %.0f MB", limitMB)
+		}
+	}
+}
+
+// The producer doesn't pause for the cleaner, so its batches lie between the carriers.
+func TestCleaningUnderHeavyWritesLeavesATableThatIsCheapToSearch(t *testing.T) {
+	const keys, limitMB = 100_000, 25
+	k := startRewrittenTable(t, 1)
+	k.create()
+	setMinLag := func(lag string) {
+		k.command(k.members[0], "topics", "update", "table", "--set", "log.compact.min_lag="+lag)
+	}
+	setMinLag("1h")
+	if k.writeKilobytes(keys, keys)+k.writeKilobytes(keys/2, 1) > 0 {
+		t.FailNow()
+	}
+	stop := repeatUntilStopped(t, time.Millisecond, func() { k.writeKilobytes(keys/2, 1) })
+	setMinLag("0s")
+	k.until("the cleaner writes", 5*patience, func(context.Context) error {
+		if k.total("rivven_cleaner_written_bytes_total") < 1e6 {
+			return errors.New("it hasn't begun")
+		}
+		return nil
+	})
+	setMinLag("1h") // so this pass is the last
+	k.awaitPasses(1)
+	stop()
+	k.awaitRest()
+	k.restartAll()
+
+	const wanted = keys / 10 * 9
+	before := readMB(k.members...)
+	offset := k.tableOffsetAt(wanted + 1)
+	seekMB := readMB(k.members...) - before
+	t.Logf("the seek reads %.1f MB", seekMB)
+	if got, want := string(k.recordAt(offset).Key), fmt.Sprintf("%08d", wanted); got != want || seekMB > limitMB {
+		t.Errorf("it has found %s, want %s; it may read %d MB", got, want, limitMB)
+	}
+}
+
 // A producer writes 900 MB over 0.2 MB of live data, as fast as it can, onto disks of 400 MiB.
 func TestCleaningKeepsASmallDiskWritable(t *testing.T) {
 	inNamespaceWith(t, nodeFolder, func(n *network) {

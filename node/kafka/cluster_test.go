@@ -19,6 +19,7 @@ import (
 	"go.uber.org/zap/zaptest"
 
 	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/internal/buffers"
 	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/config"
@@ -51,6 +52,9 @@ func startNodes(t testing.TB, count int, configure func(cfg *node.Config), optio
 
 func newCluster(t testing.TB, count int, configure func(cfg *node.Config), options ...node.Option) *cluster {
 	t.Helper()
+	if _, isTest := t.(*testing.T); isTest {
+		buffers.Poison()
+	}
 	ca, err := certs.NewCA("rivven", time.Now(), time.Hour)
 	must(t, err)
 	ctx, cancel := context.WithTimeout(context.Background(), 6*time.Minute)

@@ -135,7 +135,7 @@ func TestCompactedLogIsCleanedWhenItHasDoubled(t *testing.T) {
 				c.put(n, chunk...)
 				c.sleep(500 * time.Millisecond)
 				grown += live / 20
-				if storedBytes(n) > before+live/2 {
+				if storedBytes(n) > before+live/2 && grown > live/20 { // a pass can go on through the next append
 					growths, grown = append(growths, grown), 0
 				}
 				c.check(storedBytes(n) < 4*live, "a disk has %d bytes for %d", storedBytes(n), live)

@@ -88,6 +88,9 @@ func TestOwnCopyFromAnEarlierEpochIsNotRead(t *testing.T) {
 			read := &logpb.Read{FromCopy: true, From: &logpb.Mark{Epoch: from.Epoch, Offset: from.Offset}, High: &logpb.Mark{Epoch: end.Epoch, Offset: end.Offset}}
 			res, err := live.AskWithin(c.ctx, n.Running().System(), n.PID(exchange.Name), &logpb.Request{TopicId: from.TopicID, Read: read}, time.Second)
 			c.must(err)
+			if page, ok := res.(*logpb.Page); ok {
+				res = page.Answer
+			}
 			answer, _ := res.(*logpb.Answer)
 			return answer.GetBatches()
 		}

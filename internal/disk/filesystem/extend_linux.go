@@ -1,11 +1,17 @@
 package filesystem
 
 import (
+	"errors"
 	"os"
 	"syscall"
 )
 
-// allocate reserves blocks that read as zeros without writing them, and reports whether it did.
-func allocate(file *os.File, at, size int64) bool {
-	return syscall.Fallocate(int(file.Fd()), 0, at, size) == nil
+// allocate reserves blocks that read as zeros without writing them.
+func allocate(file *os.File, at, size int64) error {
+	for {
+		err := syscall.Fallocate(int(file.Fd()), 0, at, size)
+		if !errors.Is(err, syscall.EINTR) {
+			return os.NewSyscallError("fallocate", err)
+		}
+	}
 }

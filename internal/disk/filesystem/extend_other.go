@@ -2,6 +2,9 @@
 
 package filesystem
 
-import "os"
+import (
+	"errors"
+	"os"
+)
 
-func allocate(*os.File, int64, int64) bool { return false }
+func allocate(*os.File, int64, int64) error { return errors.ErrUnsupported }

@@ -47,10 +47,11 @@ func IsShortage(err error) bool { return ShortageOf(err) != "" }
 // IsNoSpace reports whether a write failed because the disk or the quota is full.
 func IsNoSpace(err error) bool { return ShortageOf(err) == NoSpace }
 
-// Descriptors says how a process shares out its limit of open files. The rest is for logs, snapshots,
+// Descriptors says how a process shares out its limit of open files. The rest is for snapshots,
 // files that are being written, and the app.
 type Descriptors struct {
 	Segments    int // of state files
+	Logs        int // of the logs of topics
 	Connections int // that all listeners together have accepted
 }
 
@@ -61,5 +62,7 @@ const manyDescriptors = 1 << 24
 func ShareDescriptors() Descriptors {
 	limit := descriptorLimit()
 	segments := min(limit/4, 4096)
-	return Descriptors{Segments: segments, Connections: limit - 2*segments}
+	// A busy log whose file has to be closed pays a sync for it. So logs also get half of what state files don't need.
+	logs := min(segments/2+(limit-4*segments)/2, 1<<16)
+	return Descriptors{Segments: segments, Logs: logs, Connections: limit - segments - segments/2 - logs}
 }

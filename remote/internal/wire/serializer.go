@@ -134,5 +134,8 @@ func (t *MessageType) Decode(b []byte) (any, error) {
 	if err := t.Form.Check(b); err != nil {
 		return m, err
 	}
+	if p, ok := m.(pooled); ok {
+		return m, p.UnmarshalPooled(b)
+	}
 	return m, vt.UnmarshalVT(b)
 }

@@ -20,3 +20,6 @@ func complete(m vtMethods) bool {
 	_, ok := m.(interface{ CompleteVT() })
 	return ok
 }
+
+// pooled is a message whose receiver gives its large fields back to package buffers, so it takes them from there.
+type pooled interface{ UnmarshalPooled(b []byte) error }

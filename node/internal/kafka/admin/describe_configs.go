@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/hupe1980/rivven-cluster/internal/buffers"
 	"github.com/hupe1980/rivven-cluster/internal/kafkasettings"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/budget"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/cluster"
@@ -149,7 +150,7 @@ func (d *configsRequest) list(key string, names []string, build func() []config)
 	if len(names) == 0 {
 		d.lists[key] = configs
 	}
-	if err := d.room.take(cost + budget.BufferCost(encodedSize(configs))); err != nil {
+	if err := d.room.take(cost + buffers.Cost(encodedSize(configs))); err != nil {
 		return nil, err
 	}
 	return configs, nil

@@ -3,8 +3,8 @@ package fetch
 import (
 	"context"
 
+	"github.com/hupe1980/rivven-cluster/internal/buffers"
 	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
-	"github.com/hupe1980/rivven-cluster/node/internal/kafka/budget"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
 
@@ -23,7 +23,7 @@ func (h *Handlers) compressCleaned(ctx context.Context, q pageQuery, p *page) {
 	}
 	defer h.Unpackers.Release(u)
 	if packed, err := u.CompressBatches(codec, p.batches); err == nil && len(packed) < len(p.batches) {
-		budget.Recycle(p.batches)
+		buffers.Put(p.batches)
 		p.batches, p.codec = packed, codec
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/hupe1980/rivven-cluster/internal/buffers"
 	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/fairshare"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/budget"
@@ -360,7 +361,7 @@ func (f *fetchRequest) read(ctx context.Context, s *slot, room int) bool {
 func withOverhead(maxBytes int) int { return maxBytes + maxBytes/4 }
 
 // memoryFor counts events twice, because encoding the answer copies them.
-func memoryFor(size int) int { return 2 * budget.BufferCost(size) }
+func memoryFor(size int) int { return 2 * buffers.Cost(size) }
 
 // add puts a page into the answer if there is room. If the page reaches the end of the log, the slot waits for more
 // events, which count towards min_bytes too.

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/hupe1980/rivven-cluster/internal/buffers"
 	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
-	"github.com/hupe1980/rivven-cluster/node/internal/kafka/budget"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/records"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
@@ -46,8 +46,10 @@ type pageQuery struct {
 
 // readPage asks the log for maxBytes, and returns at most limit, but always one batch if there is any.
 func readPage(ctx context.Context, logs *topiclog.Client, q pageQuery, limit int, wait time.Duration) (*page, error) {
+	var memory buffers.Set
+	defer memory.Release()
 	for {
-		events, kept, err := q.fetch(ctx, logs, wait)
+		events, kept, err := q.fetch(ctx, logs, wait, &memory)
 		if err == nil {
 			return encodePage(events, kept, q.offset, limit), nil
 		}
@@ -71,7 +73,9 @@ func readPage(ctx context.Context, logs *topiclog.Client, q pageQuery, limit int
 	}
 }
 
-func (q pageQuery) fetch(ctx context.Context, logs *topiclog.Client, wait time.Duration) (topiclog.Page, []kafkabatch.Stored, error) {
+func (q pageQuery) fetch(
+	ctx context.Context, logs *topiclog.Client, wait time.Duration, memory *buffers.Set,
+) (topiclog.Page, []kafkabatch.Stored, error) {
 	from := topiclog.Cursor{TopicID: q.key.TopicID, Offset: q.offset}
 	how := kafkabatch.Reading{
 		MaxBytes:     q.maxBytes,
@@ -81,6 +85,7 @@ func (q pageQuery) fetch(ctx context.Context, logs *topiclog.Client, wait time.D
 		NeedsEnd:     true,
 		WantsAll:     q.wantsAll,
 		StaysInZone:  true,
+		Memory:       memory,
 	}
 	events, kept, err := topiclog.RawOf(logs).Fetch(ctx, q.key.Topic, q.key.Partition, from, how)
 	if !slices.ContainsFunc(kept, func(b kafkabatch.Stored) bool { return b.Codec() > q.newestCodec }) {
@@ -100,7 +105,7 @@ func encodePage(from topiclog.Page, kept []kafkabatch.Stored, offset uint64, lim
 	for _, b := range kept {
 		size += len(b.Batch)
 	}
-	p.batches = budget.NewBuffer(size)
+	p.batches = buffers.Get(size)
 	events := from.Events
 	for _, b := range kept {
 		before := 0
@@ -132,7 +137,7 @@ func (p *page) addEvents(events []topiclog.Event, limit int) bool {
 		p.batches = encoded
 	} else {
 		p.batches = append(p.batches, encoded...)
-		budget.Recycle(encoded)
+		buffers.Put(encoded)
 	}
 	p.count += count
 	p.next = events[count-1].Offset + 1

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/buffers"
 	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
-	"github.com/hupe1980/rivven-cluster/node/internal/kafka/budget"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/cluster"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/errcode"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/records"
@@ -241,7 +241,7 @@ func (pl *pipeline) run(ctx context.Context, h *Handlers, a, previous *pendingAp
 // finish gives back the append's memory, and wakes those who wait for its outcome. The caller holds mu.
 func (pl *pipeline) finish(h *Handlers, a *pendingAppend) {
 	h.Batches.Adjust(-a.cost)
-	budget.Recycle(a.buffers...)
+	buffers.Put(a.buffers...)
 	a.records, a.buffers = nil, nil
 	a.kept, a.plain = nil, nil
 	isWorthKeeping := a.err != nil && a.isIdempotent && len(pl.lastAppends) <= maxFailed

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/hupe1980/rivven-cluster/internal/buffers"
 	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/budget"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/cluster"
@@ -63,9 +64,9 @@ func (in *intake) takeLarge() error {
 	if err := in.awaitMemory(largeCost); err != nil {
 		return err
 	}
-	in.buffer = budget.NewBuffer(records.MaxLargeBytes + 1)[:records.MaxLargeBytes+1]
+	in.buffer = buffers.Get(records.MaxLargeBytes + 1)[:records.MaxLargeBytes+1]
 	err := in.withPlain(in.take)
-	budget.Recycle(in.buffer) // it is nil if the append has kept it
+	buffers.Put(in.buffer) // it is nil if the append has kept it
 	return err
 }
 
@@ -118,10 +119,10 @@ func (p *plan) size(plainBytes int) int {
 // cost returns the memory that the append takes until it has ended.
 func (p *plan) cost(plainBytes int) int {
 	if p.kept == nil {
-		return callCost + budget.BufferCost(plainBytes) + p.DecodingCost()
+		return callCost + buffers.Cost(plainBytes) + p.DecodingCost()
 	}
 	// The log's client makes a copy, and counts it without compression.
-	return callCost + budget.BufferCost(len(p.kept)) + p.size(plainBytes)
+	return callCost + buffers.Cost(len(p.kept)) + p.size(plainBytes)
 }
 
 func (in *intake) plan(plain []byte, u *records.Unpacker) (p plan, err error) {
@@ -162,7 +163,7 @@ func (in *intake) take(plain []byte, u *records.Unpacker) error {
 	case in.codec() == kafkabatch.None:
 		a.buffers = append(a.buffers, in.raw)
 	default:
-		budget.Recycle(in.raw)
+		buffers.Put(in.raw)
 	}
 	return nil
 }
@@ -172,11 +173,11 @@ func (in *intake) retain(plain []byte) []byte {
 	switch {
 	case in.codec() == kafkabatch.None:
 		return plain
-	case in.buffer != nil && cap(in.buffer) <= budget.BufferCost(len(plain)):
+	case in.buffer != nil && cap(in.buffer) <= buffers.Cost(len(plain)):
 		in.append.buffers, in.buffer = append(in.append.buffers, in.buffer), nil
 		return plain
 	}
-	plain = append(budget.NewBuffer(len(plain)), plain...)
+	plain = append(buffers.Get(len(plain)), plain...)
 	in.append.buffers = append(in.append.buffers, plain)
 	return plain
 }

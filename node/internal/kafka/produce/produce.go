@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/buffers"
 	"github.com/hupe1980/rivven-cluster/internal/kafkasettings"
 	"github.com/hupe1980/rivven-cluster/internal/messages/ledger"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/fairshare"
@@ -104,7 +105,7 @@ func (h *Handlers) NewReader() wire.StreamReader {
 
 func (p *produceRequest) read(f *wire.Frame) (answer func() kmsg.Response, _ error) {
 	p.entriesLeft = min(2*(f.Left/records.BatchHeaderBytes)+8, maxEntries) // each batch may have a topic of its own
-	buffer := budget.BufferCost(min(f.Left, records.MaxBatchBytes))
+	buffer := buffers.Cost(min(f.Left, records.MaxBatchBytes))
 	f.Fail(p.ClaimRequest(callCost + buffer + p.entriesLeft*entryCost))
 	p.readOptions(f)
 

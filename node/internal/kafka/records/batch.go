@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/hupe1980/rivven-cluster/internal/buffers"
 	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
-	"github.com/hupe1980/rivven-cluster/node/internal/kafka/budget"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/errcode"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
@@ -177,7 +177,7 @@ const KeptOverhead = 16
 // SealBatch encodes a batch with its length and its checksum.
 func SealBatch(b *kmsg.RecordBatch) []byte {
 	b.Length = int32(BatchHeaderBytes - LengthEnd + len(b.Records))
-	raw := b.AppendTo(budget.NewBuffer(BatchHeaderBytes + len(b.Records)))
+	raw := b.AppendTo(buffers.Get(BatchHeaderBytes + len(b.Records)))
 	binary.BigEndian.PutUint32(raw[checksumEnd-4:], crc32.Checksum(raw[checksumEnd:], castagnoli))
 	return raw
 }

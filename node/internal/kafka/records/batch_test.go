@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/hupe1980/rivven-cluster/node/internal/kafka/budget"
+	"github.com/hupe1980/rivven-cluster/internal/buffers"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkatest"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/records"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
@@ -104,7 +104,7 @@ func FuzzRecords(f *testing.F) {
 		}
 		raw, _ := records.EncodeEvents(events, 1<<30)
 		b, err := records.ParseBatch(raw)
-		if err != nil || cap(raw) > budget.BufferCost(len(raw)) {
+		if err != nil || cap(raw) > buffers.Cost(len(raw)) {
 			t.Fatalf("the batch has %d bytes in place of %d: %v", len(raw), cap(raw), err)
 		}
 		s.FirstTime = b.FirstTimestamp

@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/hupe1980/rivven-cluster/internal/buffers"
 	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/fairshare"
-	"github.com/hupe1980/rivven-cluster/node/internal/kafka/budget"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/errcode"
 )
 
@@ -136,7 +136,7 @@ func (u *Unpacker) CompressBatches(codec kafkabatch.Codec, batches []byte) (pack
 		}
 		sealed := SealBatch(&b)
 		packed = append(packed, sealed...)
-		budget.Recycle(sealed)
+		buffers.Put(sealed)
 	}
 	return packed, nil
 }

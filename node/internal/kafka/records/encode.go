@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/hupe1980/rivven-cluster/node/internal/kafka/budget"
+	"github.com/hupe1980/rivven-cluster/internal/buffers"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
 
@@ -32,7 +32,7 @@ func EncodeEvents(events []topiclog.Event, limit int) (out []byte, count int) {
 		}
 		size = grown
 	}
-	out = budget.NewBuffer(size)
+	out = buffers.Get(size)
 	for rest := events[:count]; len(rest) > 0; {
 		n := 1
 		for n < len(rest) && sharesBatch(&rest[0], &rest[n]) {
@@ -113,6 +113,6 @@ func AppendMarker(out []byte, offset uint64) []byte {
 	_ = b.ReadFrom(AppendBatch(nil, []topiclog.Event{marker})) // it has just been encoded
 	b.Attributes, b.ProducerID, b.ProducerEpoch = TransactionalFlag|controlFlag, 0, 0
 	sealed := SealBatch(&b)
-	defer budget.Recycle(sealed)
+	defer buffers.Put(sealed)
 	return append(out, sealed...)
 }

@@ -5,7 +5,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/node/internal/kafka/budget"
+	"github.com/hupe1980/rivven-cluster/internal/buffers"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/meters"
 )
 
@@ -137,7 +137,7 @@ func (f *Frame) Batch(size int) []byte {
 	if !f.has(size) {
 		return nil
 	}
-	buffer := budget.NewBuffer(size)[:size]
+	buffer := buffers.Get(size)[:size]
 	f.receive(size, buffer)
 	if f.Err != nil {
 		return nil

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/hupe1980/rivven-cluster/internal/buffers"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/budget"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/layout"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/meters"
@@ -172,14 +173,14 @@ func (c *Call) run(answer func() kmsg.Response) {
 		return
 	}
 	c.awaitTurn()
-	message := kbin.AppendInt32(budget.NewBuffer(max(c.AnswerSize, 256))[:4], c.correlation)
+	message := kbin.AppendInt32(buffers.Get(max(c.AnswerSize, 256))[:4], c.correlation)
 	if c.isFlexible {
 		message = append(message, 0) // no tagged fields
 	}
 	message = response.AppendTo(message)
 	binary.BigEndian.PutUint32(message, uint32(len(message)-4))
-	defer budget.Recycle(message)
-	budget.Recycle(c.AnswerParts...)
+	defer buffers.Put(message)
+	buffers.Put(c.AnswerParts...)
 	c.AnswerParts = nil
 	// From here on only the message is in use, however long the client takes to read it.
 	c.RequestMemory.Set(0)

@@ -3,7 +3,6 @@ package compacted
 import (
 	"context"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
@@ -64,7 +63,7 @@ func (v *View) LastCheckpoint(ctx context.Context, b Bounds) (_ *Checkpoint, off
 // lastHidden returns nil if there are only records from one offset up to another.
 func (v *View) lastHidden(ctx context.Context, from, to uint64) (last *Hidden, offset uint64, _ error) {
 	for from < to {
-		c, err := v.read(ctx, Query{From: &topic.Position{Offset: from}, MaxBytes: storage.MaxBytes})
+		c, err := v.readHidden(ctx, from, storage.MaxBytes)
 		if err != nil || len(c.Batches) == 0 {
 			return nil, 0, err
 		}

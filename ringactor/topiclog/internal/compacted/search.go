@@ -2,8 +2,6 @@ package compacted
 
 import (
 	"context"
-
-	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
 
 // This file lets readers pass over carriers without reading them. Its searches only add hints to the cache. A search that
@@ -59,7 +57,7 @@ func (s *carrierSearch) onUnwanted(ctx context.Context, passed, end uint64) (err
 
 func (s *carrierSearch) probe(ctx context.Context, at, limit uint64) (next uint64, _ error) {
 	for left := s.patience; left > 0 && at < limit; {
-		c, err := s.view.read(ctx, Query{From: &topic.Position{Offset: at}, MaxBytes: CarrierBytes})
+		c, err := s.view.readHidden(ctx, at, CarrierBytes)
 		if err != nil || len(c.Batches) == 0 {
 			return 0, err
 		}
@@ -83,7 +81,7 @@ func (s *carrierSearch) probe(ctx context.Context, at, limit uint64) (next uint6
 // record before it ends. If the one at 900 says 100, there is no record from 100 through 900.
 func (v *View) skipHidden(ctx context.Context, inRun, end uint64) error {
 	_, err := gallop(v.cached.skip(inRun), end, func(at, _ uint64) (uint64, error) {
-		_, err := v.readOne(ctx, at)
+		_, err := v.readHidden(ctx, at, 1)
 		return v.cached.skip(inRun), err
 	})
 	return err

@@ -71,6 +71,14 @@ func (l *largeLog) Read(_ context.Context, q Query) (Answer, error) {
 	if q.From != nil {
 		first = sort.Search(len(l.batches), func(i int) bool { return l.batches[i].End().Offset > q.From.Offset })
 	}
+	for i := first; q.SkipsRecords && i < min(first+64, len(l.batches)) && l.batches[i].Count > 1; i++ {
+		b := l.batches[i]
+		a.Batches = append(a.Batches, &logpb.Batch{Epoch: b.Epoch, Offset: b.Offset, Time: b.Time, Count: b.Count})
+		l.readBytes += 4 << 10
+	}
+	if len(a.Batches) > 0 {
+		return a, nil
+	}
 	for i, size := first, 0; i < len(l.batches) && (i == first || size+l.sizes[i] <= q.MaxBytes); i++ {
 		a.Batches = append(a.Batches, l.batches[i])
 		size += l.sizes[i]
@@ -106,8 +114,8 @@ func TestReadersFindTheirCarrierWithFewReads(t *testing.T) {
 		"an idle table":          {func(int) int { return 0 }, 0, 10},
 		"a table that has grown": {func(int) int { return 0 }, 4096, 15},
 		"a busy pass":            {func(int) int { return 1 }, 4096, 20},
-		"a pass amid bursts":     {func(i int) int { return 8 * (i % 16 / 15) }, 4096, 40}, // the log has 2.5 GiB
-		"an outrun pass":         {func(int) int { return 8 }, 4096, 80},                   // the log has 10 GiB
+		"a pass amid bursts":     {func(i int) int { return 8 * (i % 16 / 15) }, 4096, 20}, // the log has 2.5 GiB
+		"an outrun pass":         {func(int) int { return 8 }, 4096, 20},                   // the log has 10 GiB
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := newLargeLog(row.between, row.after)

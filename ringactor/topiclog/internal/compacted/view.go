@@ -1,6 +1,7 @@
 package compacted
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -46,6 +47,8 @@ type Query struct {
 	MaxBytes int
 	// MayWait lets the read wait at the end of the log for as long as the reader wants to.
 	MayWait bool
+	// SkipsRecords lets [Stored.Read] leave out the events of batches with several, which are never hidden.
+	SkipsRecords bool
 	// Reserve, unless it is nil, is called before records are taken from carriers. It returns how many of MaxBytes the
 	// caller has memory for.
 	Reserve func() int
@@ -142,9 +145,11 @@ type chunk struct {
 	hidden []*Hidden
 }
 
+// weight returns about how much was read. A batch whose events were left out has cost a block of the disk.
 func (c *chunk) weight() (bytes int) {
+	const block = 4 << 10
 	for _, b := range c.Batches {
-		bytes += b.Weight()
+		bytes += cmp.Or(b.Weight(), block)
 	}
 	return bytes
 }
@@ -169,8 +174,9 @@ func (v *View) read(ctx context.Context, q Query) (*chunk, error) {
 	return c, nil
 }
 
-func (v *View) readOne(ctx context.Context, offset uint64) (*chunk, error) {
-	return v.read(ctx, Query{From: &topic.Position{Offset: offset}, MaxBytes: 1})
+// readHidden is read for a caller who only looks for hidden events. It passes over large batches of records unread.
+func (v *View) readHidden(ctx context.Context, offset uint64, maxBytes int) (*chunk, error) {
+	return v.read(ctx, Query{From: &topic.Position{Offset: offset}, MaxBytes: maxBytes, SkipsRecords: true})
 }
 
 func (v *View) ask(ctx context.Context, request func() *logpb.Request) (Answer, error) {
@@ -209,7 +215,7 @@ func (v *View) withBase(ctx context.Context, work func(*Base) error) error {
 // never served. If the opening lies in a gap, the base has no floor and no past, but its carriers are still served.
 func (v *View) loadBase(ctx context.Context) error {
 	b := &Base{Horizon: v.start}
-	q := Query{MaxBytes: 1}
+	q := Query{MaxBytes: 1, SkipsRecords: true}
 	if b.Horizon > 0 {
 		q.From = &topic.Position{Offset: b.Horizon}
 		b.EndsSince = v.cached.epoch
@@ -240,7 +246,7 @@ func (v *View) visibleEnd(ctx context.Context, end uint64) (uint64, error) {
 		if followsRecord || end <= v.start {
 			return end, nil
 		}
-		c, err := v.readOne(ctx, end-1)
+		c, err := v.readHidden(ctx, end-1, 1)
 		if isGap(err) { // it may have been a record
 			return end, nil
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
@@ -78,7 +77,7 @@ func (v *View) Survey(ctx context.Context, horizon, end uint64, visitLater func(
 	var latest Summary
 	first.Horizon = horizon
 	for at := horizon; at < end; {
-		c, err := v.read(ctx, Query{From: &topic.Position{Offset: at}, MaxBytes: storage.MaxBytes})
+		c, err := v.readHidden(ctx, at, storage.MaxBytes)
 		if gap := gapIn(err); gap != nil {
 			at = gap.Next
 			continue

@@ -111,7 +111,8 @@ func (e *exchange) Receive(ctx actor.Context) {
 	case *Released:
 		e.share(ctx, m.Port, m.From).release(m.Held)
 	case *logpb.Frame:
-		if sender := ctx.Sender(); sender != nil && m.Node != 0 {
+		// This node's own frame, to a peer whose address it has taken over, wasn't decoded and has the sender's memory.
+		if sender := ctx.Sender(); sender != nil && m.Node != 0 && m.Node != e.node {
 			e.link(ctx, Peer{m.Node, sender.Address}).receive(ctx, m)
 		}
 	case *logpb.Request:

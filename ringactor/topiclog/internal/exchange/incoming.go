@@ -5,6 +5,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/hupe1980/rivven-cluster/internal/buffers"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/schedule"
 )
@@ -26,9 +27,14 @@ const (
 type incoming struct {
 	session, intactFrom, through uint64
 	// held counts the bytes of received batches that the replicas have neither stored nor discarded yet.
-	held int
-	// A slot is nil unless all pieces since a first one have arrived. It has the capacity for the whole.
-	slots [schedule.Slots][]byte
+	held  int
+	slots [schedule.Slots]assembly
+}
+
+// assembly is a frame that arrives in pieces. It is zero unless all pieces since a first one have arrived.
+type assembly struct {
+	pieces    []byte
+	wholeSize int
 }
 
 func (in *incoming) receipt() *logpb.Receipt {
@@ -100,6 +106,7 @@ func (in *incoming) take(frame *logpb.Frame) *logpb.Frame {
 		return frame
 	}
 	whole, ok := in.assemble(part)
+	buffers.Put(part.Piece)
 	if !ok {
 		in.intactFrom = frame.Number + 1
 	}
@@ -111,20 +118,23 @@ func (in *incoming) assemble(part *logpb.Part) (whole *logpb.Frame, ok bool) {
 	if part.Slot >= schedule.Slots {
 		return nil, false
 	}
-	pieces := in.slots[part.Slot]
+	slot := &in.slots[part.Slot]
 	if part.WholeSize > 0 {
-		pieces = make([]byte, 0, min(part.WholeSize, maxPieces))
+		size := int(min(part.WholeSize, maxPieces))
+		*slot = assembly{pieces: buffers.Get(size), wholeSize: size}
 	}
-	if pieces == nil {
+	if slot.wholeSize == 0 {
 		return nil, false
 	}
-	if len(pieces)+len(part.Piece) < cap(pieces) {
-		in.slots[part.Slot] = append(pieces, part.Piece...)
+	slot.pieces = append(slot.pieces, part.Piece...)
+	if len(slot.pieces) < slot.wholeSize {
 		return nil, true
 	}
-	in.slots[part.Slot] = nil
 	whole = &logpb.Frame{}
-	if whole.UnmarshalVT(append(pieces, part.Piece...)) != nil {
+	err := whole.UnmarshalPooled(slot.pieces)
+	buffers.Put(slot.pieces)
+	*slot = assembly{}
+	if err != nil {
 		return nil, false
 	}
 	return whole, true

@@ -5,6 +5,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/hupe1980/rivven-cluster/internal/buffers"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/schedule"
@@ -97,7 +98,8 @@ type Granted struct {
 	Bytes int
 }
 
-// Received gives a replica a note. Unless Held is 0, the replica must answer with a [Released].
+// Received gives a replica a note, and the memory of its batches. Unless Held is 0, the replica must answer with a
+// [Released].
 type Received struct {
 	*Port
 	From Peer
@@ -155,4 +157,6 @@ type Reply struct {
 	Answer *logpb.Answer
 	// Fresh means that the callers are at the end of the log, and so count as live traffic.
 	Fresh bool
+	// Memory has the buffers of the answer that nothing else uses.
+	Memory buffers.Set
 }

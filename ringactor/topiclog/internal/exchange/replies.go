@@ -21,7 +21,7 @@ func (l *link) enqueue(ctx actor.Context, r *Reply) {
 		}
 		return
 	}
-	m.Content = parcel{reply: &logpb.Reply{Answer: r.Answer}, readers: len(r.To)}
+	m.Content = parcel{reply: &logpb.Reply{Answer: r.Answer}, readers: len(r.To), memory: r.Memory}
 	for _, c := range r.To {
 		m.Content.reply.Tickets = append(m.Content.reply.Tickets, c.Ticket)
 		m.Deadline = max(m.Deadline, c.Deadline)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/klauspost/compress/s2"
 
+	"github.com/hupe1980/rivven-cluster/internal/buffers"
 	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
@@ -218,9 +219,16 @@ func (x *Batch) Visit(visit func(event []byte)) error {
 }
 
 // Unpack returns the batch. Unless it is compressed, its events share the message's memory.
-func (x *Batch) Unpack() (storage.Batch, error) {
+func (x *Batch) Unpack() (storage.Batch, error) { return x.UnpackInto(nil) }
+
+// UnpackInto is Unpack, and decompresses into a buffer that it adds to memory, which may be nil.
+func (x *Batch) UnpackInto(memory *buffers.Set) (storage.Batch, error) {
 	b := storage.Batch{Epoch: x.GetEpoch(), Offset: x.GetOffset(), Time: x.GetTime(), Writer: x.GetWriter(), Sequence: x.GetSequence()}
-	body, err := x.plain(nil)
+	var buffer []byte
+	if x.GetCompressed() && x.Weight() <= MaxBody {
+		buffer = memory.Get(x.Weight())
+	}
+	body, err := x.plain(buffer)
 	if err != nil {
 		return b, err
 	}

@@ -831,7 +831,9 @@ type Read struct {
 	// The reader doesn't unpack Kafka's batches, so max_bytes counts them with their compression.
 	KeepsKafka bool `protobuf:"varint,8,opt,name=keeps_kafka,json=keepsKafka,proto3" json:"keeps_kafka,omitempty"`
 	// With has_copy: the reader takes even the smallest page from its own node, because this one is in another zone.
-	PrefersCopy   bool `protobuf:"varint,9,opt,name=prefers_copy,json=prefersCopy,proto3" json:"prefers_copy,omitempty"`
+	PrefersCopy bool `protobuf:"varint,9,opt,name=prefers_copy,json=prefersCopy,proto3" json:"prefers_copy,omitempty"`
+	// The reader only looks for the cleaner's events, which are alone in their batches. Other batches may come without events.
+	SkipsRecords  bool `protobuf:"varint,10,opt,name=skips_records,json=skipsRecords,proto3" json:"skips_records,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -925,6 +927,13 @@ func (x *Read) GetKeepsKafka() bool {
 func (x *Read) GetPrefersCopy() bool {
 	if x != nil {
 		return x.PrefersCopy
+	}
+	return false
+}
+
+func (x *Read) GetSkipsRecords() bool {
+	if x != nil {
+		return x.SkipsRecords
 	}
 	return false
 }
@@ -2373,7 +2382,7 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12\x17\n" +
 	"\x04last\x18\x06 \x01(\x04H\x00R\x04last\x88\x01\x01\x12\x1b\n" +
 	"\tis_repeat\x18\a \x01(\bR\bisRepeatB\a\n" +
-	"\x05_last\"\xc0\x02\n" +
+	"\x05_last\"\xe5\x02\n" +
 	"\x04Read\x12,\n" +
 	"\x04from\x18\x01 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x04from\x12\x1b\n" +
 	"\tmax_bytes\x18\x02 \x01(\rR\bmaxBytes\x12\x1c\n" +
@@ -2384,7 +2393,9 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\bcan_grow\x18\a \x01(\bR\acanGrow\x12\x1f\n" +
 	"\vkeeps_kafka\x18\b \x01(\bR\n" +
 	"keepsKafka\x12!\n" +
-	"\fprefers_copy\x18\t \x01(\bR\vprefersCopyB\n" +
+	"\fprefers_copy\x18\t \x01(\bR\vprefersCopy\x12#\n" +
+	"\rskips_records\x18\n" +
+	" \x01(\bR\fskipsRecordsB\n" +
 	"\n" +
 	"\b_wait_ms\"\x87\x04\n" +
 	"\x06Answer\x12.\n" +

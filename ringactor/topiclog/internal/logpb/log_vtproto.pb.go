@@ -685,6 +685,16 @@ func (m *Read) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.SkipsRecords {
+		i--
+		if m.SkipsRecords {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x50
+	}
 	if m.PrefersCopy {
 		i--
 		if m.PrefersCopy {
@@ -2341,6 +2351,9 @@ func (m *Read) SizeVT() (n int) {
 		n += 2
 	}
 	if m.PrefersCopy {
+		n += 2
+	}
+	if m.SkipsRecords {
 		n += 2
 	}
 	n += len(m.unknownFields)
@@ -4796,6 +4809,26 @@ func (m *Read) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 				}
 			}
 			m.PrefersCopy = bool(v != 0)
+		case 10:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field SkipsRecords", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.SkipsRecords = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -15,7 +15,7 @@ func (x *Batch) TransactionNumber() (uint64, error) {
 	case x.Count == 0:
 		return 0, nil
 	case x.IsKafka():
-		batches, err := x.AppendKafka(nil)
+		batches, err := x.AppendKafka(nil, nil)
 		if err != nil {
 			return 0, err
 		}

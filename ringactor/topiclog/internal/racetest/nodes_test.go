@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/internal/buffers"
 	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/config"
@@ -22,6 +23,7 @@ import (
 
 // startNodes returns a ready cluster on loopback, whose topics are logs in files.
 func startNodes(ctx context.Context, t *testing.T, count int) (nodes []*node.Node) {
+	buffers.Poison()
 	ca, err := certs.NewCA("rivven", time.Now(), time.Hour)
 	must(t, err)
 	var peers []string

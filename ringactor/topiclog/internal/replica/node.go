@@ -36,6 +36,8 @@ type node struct {
 	log      *zap.Logger
 
 	writing, sharing, reading pool
+	// smallAppends counts the running jobs whose writes are small enough for the journal.
+	smallAppends atomic.Int32
 	// waitingBytes is the size of all appends that wait for their answers, and writers that of the leaders' caches of sequences.
 	waitingBytes, writers atomic.Int64
 	scrubs                scrubLine

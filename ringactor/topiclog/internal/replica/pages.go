@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/buffers"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/segments"
@@ -100,6 +101,8 @@ type errand struct {
 	high   uint64
 	parted *topic.Position
 	page   []*logpb.Batch
+	// memory has the buffers that were read for this page, unless another page has a part of them too.
+	memory buffers.Set
 	// mustGrow stands for errMustGrow.
 	mustGrow bool
 	// peak is a result of SkipOlder.
@@ -110,8 +113,9 @@ type errand struct {
 type errands struct {
 	all  []errand
 	done int
-	// last has the batches that were read last, in which the next reader may find its events too.
+	// last has the batches that were read last, for the errand lastFor. The next reader may find its events there too.
 	last    []*logpb.Batch
+	lastFor *errand
 	rests   *rests
 	history uint64
 }
@@ -147,11 +151,22 @@ func (es *errands) run(ctx context.Context, log packedLog) (err error) {
 
 func (es *errands) read(ctx context.Context, log packedLog, e *errand) ([]*logpb.Batch, error) {
 	from := e.from.Offset
+	if e.skipsRecords {
+		outline, err := log.Outline(ctx, from)
+		outline = slices.DeleteFunc(outline, func(b *logpb.Batch) bool { return b.End().Offset > e.high })
+		if err != nil || len(outline) > 0 {
+			return outline, err
+		}
+	}
 	if part := es.rests.take(es.history, from, e.maxBytes); len(part.Events) > 0 && part.End().Offset <= e.high {
 		return []*logpb.Batch{part.packFor(e.query)}, nil
 	}
 	page, err := es.pageFromLast(e)
+	if len(page) > 0 {
+		es.lastFor.memory = nil
+	}
 	if len(page) == 0 && err == nil {
+		es.lastFor = e
 		if es.last, err = readBatches(ctx, log, e); err == nil {
 			page, err = es.pageFromLast(e)
 		}
@@ -180,7 +195,7 @@ func readBatches(ctx context.Context, log packedLog, e *errand) (all []*logpb.Ba
 	const maxReads = 16
 	from, room := e.from.Offset, e.maxBytes
 	for range maxReads {
-		batches, err := log.ReadPacked(ctx, from, e.maxBytes)
+		batches, err := log.ReadPacked(ctx, from, e.maxBytes, &e.memory)
 		switch {
 		case len(all) > 0 && errors.Is(err, storage.ErrDamaged): // the next page reports it
 			return all, nil

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/buffers"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/priority"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/exchange"
@@ -55,8 +55,8 @@ type query struct {
 	skip   *logpb.SkipOlder
 	// isChecked means that from is known to lie in this log, and hasCopy that the reader's node has the events too.
 	isChecked, hasCopy bool
-	// canGrow and keepsKafka are the fields of logpb.Read. isRemote means that the reader is on another node.
-	canGrow, keepsKafka, isRemote bool
+	// These are the fields of logpb.Read, except for isRemote, which means that the reader is on another node.
+	canGrow, keepsKafka, skipsRecords, isRemote bool
 }
 
 func (q *query) isSearch() bool { return q.seekMs != nil || q.skip != nil }
@@ -94,6 +94,7 @@ func (rs *reads) admit(ctx actor.Context, m *logpb.Request) {
 		query: query{
 			from: read.GetFrom().Position(), maxBytes: int(min(read.GetMaxBytes(), logpb.MaxPage)), seekMs: m.SeekMs, skip: m.SkipOlder,
 			isChecked: read.GetHigh() != nil, hasCopy: read.GetHasCopy(), canGrow: read.GetCanGrow(), keepsKafka: read.GetKeepsKafka(), isRemote: m.Node != 0,
+			skipsRecords: read.GetSkipsRecords(),
 		},
 		waitUntil: now + min(time.Duration(read.GetWaitMs())*time.Millisecond, logpb.LongPark),
 	}
@@ -114,7 +115,7 @@ func (rs *reads) cancel(ticket uint64) {
 	}
 }
 
-func (rs *reads) finish(ctx actor.Context, r *reader, answer proto.Message) {
+func (rs *reads) finish(ctx actor.Context, r *reader, answer any) {
 	delete(rs.tickets, r.Ticket)
 	ctx.Send(r.PID, answer)
 }
@@ -247,7 +248,7 @@ func (rs *reads) onErrand(ctx actor.Context, r *reader, e *errand) {
 	case l == nil && (len(e.page) == 0 || !r.request.GetFromCopy()):
 		rs.finish(ctx, r, refusal)
 	case len(e.page) > 0:
-		rs.sendPage(ctx, e.page, r)
+		rs.sendPage(ctx, e.page, e.memory, r)
 	case e.mustGrow:
 		rs.finish(ctx, r, rs.bounds(r))
 	case e.parted != nil:
@@ -301,8 +302,8 @@ func damagedAt(offset uint64) *partition.Failed {
 	return because(logpb.ReasonDamaged, partition.CodeUnavailable, fmt.Sprintf("its only complete copy is damaged at or near offset %d", offset))
 }
 
-// sendPage answers readers on one node that have asked for the same.
-func (rs *reads) sendPage(ctx actor.Context, page []*logpb.Batch, readers ...*reader) {
+// sendPage answers readers on one node that have asked for the same. A page for a single reader may come with its memory.
+func (rs *reads) sendPage(ctx actor.Context, page []*logpb.Batch, memory buffers.Set, readers ...*reader) {
 	answer, size := rs.bounds(readers[0]), sizeOf(page)
 	answer.Batches = page
 	assertPage(ctx, answer)
@@ -310,10 +311,14 @@ func (rs *reads) sendPage(ctx actor.Context, page []*logpb.Batch, readers ...*re
 		rs.r.health.state.ReadBytes += uint64(b.Weight() * len(readers))
 	}
 	reply := exchange.Reply{Port: rs.r.port, Answer: answer, Fresh: page[len(page)-1].End().Offset == answer.End.GetOffset()}
+	reply.Memory = memory
 	for _, r := range readers {
-		if r.Node == 0 || reply.Fresh && size*len(readers) <= smallPage {
+		switch {
+		case memory != nil && !r.isRemote && r.PID.Address == ctx.Self().Address: // a relay asks like a local reader
+			rs.finish(ctx, r, &logpb.Page{Answer: answer, Memory: memory})
+		case r.Node == 0 || reply.Fresh && size*len(readers) <= smallPage:
 			rs.finish(ctx, r, answer)
-		} else {
+		default:
 			delete(rs.tickets, r.Ticket)
 			reply.To = append(reply.To, r.Caller)
 		}
@@ -351,7 +356,7 @@ func (rs *reads) wake(ctx actor.Context, passed []*logpb.Batch, high uint64) {
 			}
 		}
 		if len(same) > 0 {
-			rs.sendPage(ctx, page, same...)
+			rs.sendPage(ctx, page, nil, same...)
 		}
 	}
 }

@@ -306,7 +306,7 @@ func readSpan(ctx context.Context, log packedLog, low, high uint64) (span, error
 	s := span{low: low}
 	for low < high && s.size <= largeSpan {
 		before := low
-		batches, err := log.ReadPacked(ctx, low, smallSpan)
+		batches, err := log.ReadPacked(ctx, low, smallSpan, nil)
 		if gap := segments.GapOf(err); gap != nil {
 			_, low = gap.Offsets()
 			if !gap.Accepted {

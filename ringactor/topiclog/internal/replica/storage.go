@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/buffers"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/segments"
@@ -23,7 +24,8 @@ type packedLog interface {
 	UseJournal(owner segments.JournalOwner)
 	Settle(ctx context.Context, safe uint64) (segments.Status, error)
 	AppendPacked(ctx context.Context, batches []*logpb.Batch) error
-	ReadPacked(ctx context.Context, offset uint64, maxBytes int) ([]*logpb.Batch, error)
+	ReadPacked(ctx context.Context, offset uint64, maxBytes int, memory *buffers.Set) ([]*logpb.Batch, error)
+	Outline(ctx context.Context, offset uint64) ([]*logpb.Batch, error)
 	ReadAfter(ctx context.Context, from topic.Position, maxBytes int) ([]*logpb.Batch, error)
 	FindTime(ctx context.Context, t time.Time) (topic.Position, error)
 	SkipOlder(ctx context.Context, from uint64, ms int64) (next, peak uint64, err error)
@@ -115,6 +117,8 @@ func (ownLog) SkipOlder(_ context.Context, from uint64, _ int64) (next, peak uin
 	return from, 0, nil
 }
 
+func (ownLog) Outline(context.Context, uint64) ([]*logpb.Batch, error) { return nil, nil }
+
 func (ownLog) UseJournal(segments.JournalOwner) {}
 
 func (ownLog) Stamps(context.Context) (*logpb.Stamps, error) { return nil, nil }
@@ -164,7 +168,9 @@ func (l ownLog) AppendPacked(ctx context.Context, packed []*logpb.Batch) error {
 	return nil
 }
 
-func (l ownLog) ReadPacked(ctx context.Context, offset uint64, maxBytes int) (packed []*logpb.Batch, _ error) {
+func (l ownLog) ReadPacked(
+	ctx context.Context, offset uint64, maxBytes int, _ *buffers.Set,
+) (packed []*logpb.Batch, _ error) {
 	batches, err := l.Read(ctx, offset, maxBytes)
 	for i, size := 0, 0; i < len(batches) && size <= maxBytes && err == nil; i++ { // a storage may return far more
 		if i > 0 && batches[i].Offset != batches[i-1].End().Offset {
@@ -177,7 +183,7 @@ func (l ownLog) ReadPacked(ctx context.Context, offset uint64, maxBytes int) (pa
 }
 
 func (l ownLog) ReadAfter(ctx context.Context, from topic.Position, maxBytes int) ([]*logpb.Batch, error) {
-	batches, err := l.ReadPacked(ctx, from.Offset, maxBytes)
+	batches, err := l.ReadPacked(ctx, from.Offset, maxBytes, nil)
 	return slices.DeleteFunc(batches, func(b *logpb.Batch) bool { return storage.Compare(b.End(), from) <= 0 }), err
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/hupe1980/rivven-cluster/internal/buffers"
 	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
 	"github.com/hupe1980/rivven-cluster/internal/disk/room"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
@@ -35,7 +36,11 @@ type Log interface {
 	// AppendPacked is Append. After [ErrFull], the bounds show which of the batches were stored.
 	AppendPacked(ctx context.Context, batches []*logpb.Batch) error
 	// ReadPacked is Read, but passes over gaps without events. maxBytes counts the events without compression.
-	ReadPacked(ctx context.Context, offset uint64, maxBytes int) ([]*logpb.Batch, error)
+	// The batches lie in buffers that it adds to memory, which may be nil.
+	ReadPacked(ctx context.Context, offset uint64, maxBytes int, memory *buffers.Set) ([]*logpb.Batch, error)
+	// Outline returns some batches from an offset on without their events, and doesn't read or check those. It stops
+	// before a batch that is small, damaged or has a single event, and so may return none.
+	Outline(ctx context.Context, offset uint64) ([]*logpb.Batch, error)
 	// ReadAfter returns the batches that follow a position.
 	ReadAfter(ctx context.Context, from topic.Position, maxBytes int) ([]*logpb.Batch, error)
 	// FindTime returns the position before the first event that wasn't written before a time, or that is in a gap.

@@ -93,8 +93,8 @@ func (ap *appender) segmentRoom() int64 {
 
 // write stores at least one batch, with one write.
 func (ap *appender) write(ctx context.Context, batches []*logpb.Batch) (rest []*logpb.Batch, _ error) {
-	buffer := buffers.Get().(*[]byte)
-	defer buffers.Put(buffer)
+	buffer := scratch.Get().(*[]byte)
+	defer scratch.Put(buffer)
 	data, at, limit := (*buffer)[:0], ap.frames.tail.pos, min(ap.segmentRoom(), maxWrite)
 	tail, beforeTail := ap.frames.tail, ap.frames.beforeTail
 	all := batches

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem/faults"
 	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
@@ -34,7 +35,7 @@ func checkWithCrashes(t *testing.T, l loss, seed uint64) {
 	disks := []*testDisk{nil, newTestDisk(l, seed), newTestDisk(l, seed)}
 	s := OnDisk(func(h topic.Host) storage.Disk { return disks[h.Node] })
 	if seed%2 == 1 { // as in real files when the process ends before a seal is due
-		s.(*store).later = func(func()) {}
+		s.(*store).later = func(time.Duration, func()) {}
 	}
 	err := storagetest.Check(t.Context(), storagetest.Target{
 		Storage: s, Seed: seed,

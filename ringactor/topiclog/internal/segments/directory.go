@@ -33,7 +33,6 @@ const (
 )
 
 const (
-	sealDelay = time.Second
 	// maxCalls limits the threads that wait for one node's disk.
 	maxCalls = 256
 	// maxFolders limits the folders that are remembered as durable.
@@ -46,10 +45,15 @@ const (
 func InDirectory(dir string) storage.Storage {
 	o := options{
 		segmentBytes: 64 << 20, checkpointBytes: 4 << 20, snapshotBytes: 4 << 20, slackBytes: 64 << 10, lingerBytes: 4 << 20, places: 32 << 10,
-		salt:  func(topic.ID) uint64 { return rand.Uint64() | 1 }, // a producer can't guess it, and so can't forge a frame
-		later: func(f func()) { time.AfterFunc(sealDelay, f) },
+		outlineBytes: blockSize,
+		salt:         func(topic.ID) uint64 { return rand.Uint64() | 1 }, // a producer can't guess it, and so can't forge a frame
+		later:        func(delay time.Duration, f func()) { time.AfterFunc(delay, f) },
 
-		journal: journalOptions{size: 32 << 20, block: blockSize, smallWrite: SmallWrite, minConcurrent: 3, joinAt: 3, maxCredit: 32, minWritesPerLap: 4, backoff: 10_000},
+		journal: journalOptions{
+			size: 8 << 20, minSize: 2 << 20, maxSize: maxJournal, block: blockSize, smallWrite: SmallWrite,
+			minConcurrent: 3, joinAt: 3, maxCredit: 32, minWritesPerLap: 4, writesPerLap: 32, reviewEvery: 256,
+			backoff: 10_000,
+		},
 	}
 	return newStore(o, func(host topic.Host) (volume, error) { return newLocation(dir, host) })
 }
@@ -220,7 +224,7 @@ func (l location) acquire() (*directory, error) {
 	defer directories.Unlock()
 	d := directories.byRoot[key]
 	if d == nil {
-		maxOpen := max(4, filesystem.ShareDescriptors().Segments/2)
+		maxOpen := max(4, filesystem.ShareDescriptors().Logs)
 		d = &directory{
 			location: l, key: key, maxOpen: maxOpen, calls: make(chan struct{}, min(maxCalls, maxOpen/2)),
 			sessions: map[string]*session{}, durable: map[string]bool{},

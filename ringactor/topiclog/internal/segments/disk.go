@@ -22,8 +22,11 @@ func OnDisk(disk func(topic.Host) storage.Disk) storage.Storage {
 	o := options{
 		segmentBytes: 4 << 10, checkpointBytes: 2 << 10, snapshotBytes: 128 << 10, slackBytes: 512, lingerBytes: 8 << 10, places: 256,
 		salt: func(id topic.ID) uint64 { return uint64(id) * 0x9e3779b97f4a7c15 },
-		// Every log joins at once, and the ring wraps often.
-		journal: journalOptions{size: 8 << 10, block: 64, smallWrite: 1 << 10, minConcurrent: 1, joinAt: 1, maxCredit: 1, backoff: 4},
+		// Every log joins at once, and the ring often wraps, grows and shrinks.
+		journal: journalOptions{
+			size: 8 << 10, minSize: 512, maxSize: 32 << 10, block: 64, smallWrite: 1 << 10,
+			minConcurrent: 1, joinAt: 1, maxCredit: 1, writesPerLap: 4, reviewEvery: 16, backoff: 4,
+		},
 	}
 	return newStore(o, func(host topic.Host) (volume, error) { return onDisk{Disk: disk(host)}, nil })
 }
@@ -47,6 +50,10 @@ func (d onDisk) list(ctx context.Context) ([]string, error) {
 
 func (d onDisk) note(ctx context.Context, name string, offset int64, data []byte) error {
 	return d.Write(ctx, name, offset, data)
+}
+
+func (d onDisk) reserve(ctx context.Context, name string, offset, length int64) error {
+	return d.Write(ctx, name, offset, make([]byte, length))
 }
 
 func (d onDisk) readAt(ctx context.Context, name string, offset int64, buffer []byte) (int, error) {

@@ -31,7 +31,7 @@ type frameList struct {
 	cuts uint64
 }
 
-var buffers = sync.Pool{New: func() any { return new([]byte) }}
+var scratch = sync.Pool{New: func() any { return new([]byte) }}
 
 // liveBytes is the size of the log's frames.
 func (fl *frameList) liveBytes() int64 { return fl.tail.pos - fl.state.start.pos }

@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hupe1980/rivven-cluster/internal/buffers"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
@@ -324,12 +325,13 @@ func (gl *gapList) revisit(ctx context.Context, gap *logpb.Gap) error {
 // readUntil returns consecutive batches, of which one is wanted unless they reach the end of the log. It passes over
 // the gaps that don't matter.
 func (gl *gapList) readUntil(
-	ctx context.Context, offset uint64, maxBytes int, isWanted func(*logpb.Batch) bool, matters func(*logpb.Gap) bool,
+	ctx context.Context, offset uint64, maxBytes int, memory *buffers.Set,
+	isWanted func(*logpb.Batch) bool, matters func(*logpb.Gap) bool,
 ) ([]*logpb.Batch, error) {
 	pos, err := gl.frames.locate(ctx, offset)
 	for err == nil {
 		var batches []*logpb.Batch
-		batches, pos, err = gl.frames.read(ctx, pos, min(max(maxBytes, 0), maxRead))
+		batches, pos, err = gl.frames.read(ctx, pos, min(max(maxBytes, 0), maxRead), memory)
 		if err != nil || pos >= gl.frames.tail.pos || slices.ContainsFunc(batches, isWanted) {
 			return batches, err
 		}

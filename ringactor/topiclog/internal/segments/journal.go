@@ -8,17 +8,15 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/hupe1980/rivven-cluster/internal/buffers"
 	"github.com/hupe1980/rivven-cluster/internal/disk/room"
 )
 
-const (
-	// A journal takes at most 1/diskShare of its disk, and 1/roomShare of the room that is left for appends.
-	diskShare, roomShare = 64, 4
-	// If that is less than 1/minShare of its usual size, the disk gets no journal.
-	minShare = 16
-	// unpinned is the pin of a member whose first base record isn't stored yet.
-	unpinned = -1
-)
+// unpinned is the pin of a member whose first base record isn't stored yet.
+const unpinned = -1
+
+// checksPerLap is how often the journal looks at all its members, which would cost too much for each commit.
+const checksPerLap = 64
 
 // SmallWrite is the size up to which writes to real files may use the journal.
 const SmallWrite = 32 << 10
@@ -29,11 +27,14 @@ var ErrJournalBusy = errors.New("the journal has no room")
 
 // journalOptions has the sizes and thresholds of a journal. Simulations use tiny ones.
 type journalOptions struct {
-	// size is the ring's length in bytes. Commits begin at multiples of block, so that a torn one can't harm its neighbours.
-	size, block int64
+	// size is the ring's length in bytes at first, and maxSize the most that it grows to. A disk that allows less than
+	// minSize gets no journal.
+	size, minSize, maxSize int64
+	// Commits begin at multiples of block, so that a torn one can't harm its neighbours.
+	block int64
 	// smallWrite is the most bytes of frames that one record contains. A log syncs a larger write itself.
 	smallWrite int
-	// minConcurrent is how many logs have to be syncing at the same time before sharing saves a sync.
+	// minConcurrent is how many logs have to be storing small writes at the same time before sharing saves a sync.
 	minConcurrent int
 	// Each log has a credit, which rises by one with each small write for which the journal pays, and falls by one with
 	// each other. The log joins when its credit reaches joinAt, which raises it to maxCredit, and leaves when it is
@@ -43,6 +44,9 @@ type journalOptions struct {
 	// A write pays only if the log's previous write is at most 1/minWritesPerLap of the ring ago. Each member syncs its
 	// own segment every half ring, so a log that writes more rarely would only add a record to that sync.
 	minWritesPerLap int64
+	// The ring grows until most logs write writesPerLap times in a lap. It is reviewed after reviewEvery small writes.
+	writesPerLap int64
+	reviewEvery  int
 	// backoff is how many requests to join are ignored before a new file is created, after the last one was retired or
 	// couldn't be created. It is a count, and no time.
 	backoff int
@@ -88,7 +92,7 @@ const (
 // record, so a replay needs nothing older. The invariant is that the ring contains each member's latest base record and
 // all commits since. So if a replay doesn't find them, it knows that the log may have lost acknowledged events.
 //
-// Take a ring of 1,000 bytes, and a member whose base record is in the commit at 200, which is its pin. Positions count
+// Take a ring of 1,000 bytes (journal_ring.go changes that size), and a member whose base record is in the commit at 200, which is its pin. Positions count
 // on through all laps, so 1,200 is the same place in the file as 200.
 //   - When the head passes a point between 700 and 950, the member is reminded to sync its segment and to store a new
 //     base record, which moves its pin.
@@ -99,11 +103,7 @@ type journal struct {
 	journalOptions
 	taskRunner
 	volume volume
-	// syncing counts the logs that are syncing a small write, with the journal or without it.
-	syncing atomic.Int32
-	// offered is how far the ring would have advanced if all small writes had used it. ring is the size of the last
-	// ring. With them a log can tell how often it writes in a lap, even while there is no file.
-	offered, ring atomic.Int64
+	demand demand
 
 	mu          sync.Mutex // guards the fields below and the members' pins, and is never held during I/O
 	phase       journalPhase
@@ -112,10 +112,15 @@ type journal struct {
 	next        *commit             // collects records until it gets its turn
 	turn        latch               // opens when the last turn that was asked for has ended
 	backoffLeft int                 // how many more requests to join are ignored
+	hasGrown    bool                // the file is larger than a new one usually is
 
 	// The remaining fields belong to the caller that has the turn. Callers get it one at a time, in the order of lineUp.
 	file   files
+	disk   *room.Disk
 	header journalHeader
+	laps   laps
+	// No pin is below oldestPin. checkedAt is where the head was when the members were last looked at.
+	oldestPin, checkedAt int64
 	// head is the position after the last commit, counted through all laps. number counts the commits, so that a replay
 	// can tell whether one is missing.
 	head   int64
@@ -149,7 +154,7 @@ func (m *member) remind() {
 
 // commit is the records that share one write and one sync. They succeed or fail together.
 type commit struct {
-	data *[]byte // from buffers
+	data []byte // from package buffers
 	// bases lists the members that have a base record in it, and whose pins move once it is durable.
 	bases []*member
 	// done opens when err is final.
@@ -160,7 +165,7 @@ type commit struct {
 func newJournal(o journalOptions, s taskRunner, v volume) *journal {
 	j := &journal{journalOptions: o, taskRunner: s, volume: v, logs: map[string]*sharing{}, turn: s.newLatch()}
 	j.turn.open()
-	j.ring.Store(o.size)
+	j.noteSize(0)
 	return j
 }
 
@@ -208,22 +213,6 @@ func (j *journal) join(ctx context.Context, log *sharing, m *member, salt uint64
 	return nil
 }
 
-// sizeOn returns the size for a new ring on a disk, or 0 if the disk should get none. With a usual size of 32 MiB, a
-// disk of 512 MiB gets 8 MiB, and a disk with less than 8 MiB of room for appends gets none.
-func (j *journal) sizeOn(disk *room.Disk) int64 {
-	if disk == nil {
-		return j.size
-	}
-	size, s := j.size, disk.State()
-	if s.Size > 0 {
-		size = min(size, s.Size/diskShare, s.Room/roomShare)
-	}
-	if s.Full || size < j.size/minShare {
-		return 0
-	}
-	return size - size%j.block
-}
-
 // beginCreating reports whether the caller is the one to create the file. It counts down the backoff.
 func (j *journal) beginCreating() bool {
 	j.mu.Lock()
@@ -252,15 +241,17 @@ func (j *journal) create(ctx context.Context, disk *room.Disk, h journalHeader) 
 		j.remove(ctx)
 		return fmt.Errorf("create %s: %w", j.volume.describe(journalName), err)
 	}
+	j.disk = disk
 	j.header = h
-	j.ring.Store(h.size)
+	j.laps = laps{length: h.size}
+	j.noteSize(h.size)
 	j.head, j.number = 0, 0
+	j.oldestPin, j.checkedAt = 0, 0
 	j.locked(func() { j.phase = journalActive })
 	return nil
 }
 
-// allocate fills the whole file with zeros, so that a commit needs no new room, and its sync no change of the file
-// system's metadata.
+// allocate reserves the room of the whole ring, so that no commit meets a full disk.
 func (j *journal) allocate(ctx context.Context, h journalHeader) error {
 	if err := j.openFile(ctx); err != nil {
 		return err
@@ -271,11 +262,8 @@ func (j *journal) allocate(ctx context.Context, h journalHeader) error {
 	if err := j.file.Create(ctx, journalName); err != nil {
 		return err
 	}
-	zeros := make([]byte, min(h.size, copyBytes))
-	for at := int64(0); at < h.size; at += copyBytes {
-		if err := j.file.Write(ctx, journalName, h.block+at, zeros[:min(copyBytes, h.size-at)]); err != nil {
-			return err
-		}
+	if err := j.file.reserve(ctx, journalName, h.block, h.size); err != nil {
+		return err
 	}
 	return j.writeDurably(ctx, 0, h.encode())
 }
@@ -315,14 +303,13 @@ func (j *journal) store(ctx context.Context, m *member, r *journalRecord, trimme
 	}
 	var begin latch
 	if j.next == nil {
-		j.next = &commit{data: buffers.Get().(*[]byte), err: ErrJournalBusy}
-		*j.next.data = append((*j.next.data)[:0], make([]byte, commitHeaderSize)...)
+		j.next = &commit{data: buffers.Get(int(j.block))[:commitHeaderSize], err: ErrJournalBusy}
 		begin, j.next.done = j.lineUp()
 	}
 	c := j.next
-	*c.data = r.appendTo(*c.data)
+	c.data = r.appendTo(buffers.Grow(c.data, len(r.frames)+int(j.block))) // with room for the rest, and for the padding
 	if trimmed != (cursor{}) {
-		*c.data = r.appendTrim(*c.data, trimmed)
+		c.data = r.appendTrim(c.data, trimmed)
 	}
 	if r.isBase {
 		c.bases = append(c.bases, m)
@@ -352,59 +339,109 @@ func (j *journal) store(ctx context.Context, m *member, r *journalRecord, trimme
 // error of the disk retires the journal, because after a failed sync nobody knows what the file contains. The caller
 // has the turn.
 func (j *journal) write(ctx context.Context, c *commit) error {
-	at, ok := j.place(c)
-	defer buffers.Put(c.data)
-	if !ok {
-		return ErrJournalBusy
+	at, err := j.writeAtHead(ctx, c)
+	size := int64(len(c.data))
+	buffers.Put(c.data)
+	if errors.Is(err, ErrJournalBusy) {
+		return err
 	}
-	h := j.header
-	if at%h.size == 0 { // Linux would write a large page of the previous lap as a whole for each small commit
-		j.file.uncache(ctx, journalName, 0, 0)
-	}
-	j.number++
-	*c.data = h.sealCommit(*c.data, j.number)
-	err := j.writeDurably(ctx, h.block+at%h.size, *c.data)
-
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if err != nil {
 		j.retire()
 		return err
 	}
-	j.head = at + int64(len(*c.data))
+	j.head = at + size
+	j.hasGrown = j.header.size > j.size
 	for _, m := range c.bases {
 		m.pin = at
 		m.isDue.Store(false)
 	}
-	for _, m := range j.members {
-		isOld := m.pin != unpinned && j.head-m.pin > h.size/2+h.size/4*int64(m.spread)/256
-		if isOld || j.phase == journalRetired {
-			m.remind()
-		}
+	if j.phase == journalRetired || j.head >= j.checkedAt+j.laps.lengthFor(j.oldestPin)/checksPerLap {
+		j.checkMembers()
 	}
 	return nil
 }
 
-// place closes a commit to further records, and returns its position. A commit never wraps: if it doesn't fit before
-// the end of the ring, it goes to the beginning of the next lap. ok is false if the journal isn't active, or if the
-// commit is larger than the ring or would overwrite a member's base record.
-func (j *journal) place(c *commit) (at int64, ok bool) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.next = nil
-	ring, size := j.header.size, j.header.padded(len(*c.data))
-	at = j.head
-	if left := ring - at%ring; size > left {
-		at += left
+// writeAtHead closes a commit to further records, writes it, and returns its position. Errors: [ErrJournalBusy].
+func (j *journal) writeAtHead(ctx context.Context, c *commit) (at int64, _ error) {
+	var isActive bool
+	j.locked(func() {
+		j.next = nil
+		isActive = j.phase == journalActive
+	})
+	if !isActive {
+		return 0, ErrJournalBusy
 	}
-	ok = j.phase == journalActive && size <= ring
-	for _, m := range j.members {
-		if m.pin != unpinned && at+size > m.pin+ring {
-			m.remind()
-			ok = false
+	if err := j.grow(ctx); err != nil {
+		return 0, err
+	}
+	at, ok := j.place(j.header.padded(len(c.data)))
+	if !ok {
+		return 0, ErrJournalBusy
+	}
+	if at == j.laps.start {
+		if err := j.beginLap(ctx); err != nil {
+			return 0, err
 		}
 	}
-	return at, ok
+	j.number++
+	c.data = j.header.sealCommit(c.data, j.number)
+	return at, j.writeDurably(ctx, j.header.block+at-j.laps.start, c.data)
+}
+
+// beginLap gives back the part of the file that neither this lap nor the last one uses.
+func (j *journal) beginLap(ctx context.Context) error {
+	j.file.uncache(ctx, journalName, 0, 0) // Linux would write a large page of the previous lap as a whole for each small commit
+	if j.laps.length < j.laps.previous {
+		j.noteSize(j.laps.length)
+	}
+	if used := max(j.laps.length, j.laps.previous); used < j.header.size {
+		return j.resize(ctx, used)
+	}
+	return nil
+}
+
+// place returns the position for a commit. A commit never wraps: if it doesn't fit before the end of the lap, it begins
+// the next one. ok is false if the commit is larger than the ring, or would overwrite a member's base record.
+func (j *journal) place(size int64) (at int64, ok bool) {
+	at, l := j.head, j.laps
+	if at+size > l.start+l.length {
+		l = l.next(j.nextLength())
+		at = l.start
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if !l.keeps(j.oldestPin, at+size) {
+		j.checkMembers()
+	}
+	if size <= l.length && l.keeps(j.oldestPin, at+size) {
+		j.laps = l
+		return at, true
+	}
+	for _, m := range j.members {
+		if m.pin != unpinned && !l.keeps(m.pin, at+size) {
+			m.remind()
+		}
+	}
+	return 0, false
+}
+
+// checkMembers reminds the members whose pins are old, and finds the oldest. The caller has the turn, and holds mu.
+func (j *journal) checkMembers() {
+	j.checkedAt = j.head
+	j.oldestPin = j.head
+	for _, m := range j.members {
+		isOld := false
+		if m.pin != unpinned {
+			length := j.laps.lengthFor(m.pin)
+			isOld = j.head-m.pin > length/2+length/4*int64(m.spread)/256
+			j.oldestPin = min(j.oldestPin, m.pin)
+		}
+		if isOld || j.phase == journalRetired {
+			m.remind()
+		}
+	}
 }
 
 // retire ends all writing to the file, and asks all members to leave. It is called after a failed commit, when a log is
@@ -425,10 +462,15 @@ func (j *journal) forget(m *member) {
 	j.locked(func() { j.members = slices.DeleteFunc(j.members, func(other *member) bool { return other == m }) })
 }
 
-// release removes a member whose log's files no longer rely on the journal. An active journal keeps its file even
-// without members, but a retired one is removed with its last.
+// release removes a member whose log's files no longer rely on the journal. The file goes with the last member if the
+// journal is retired, or if the ring has grown, so that an idle node has its room back.
 func (j *journal) release(ctx context.Context, m *member) {
 	j.forget(m)
+	j.locked(func() {
+		if len(j.members) == 0 && j.phase == journalActive && j.hasGrown {
+			j.phase = journalRetired
+		}
+	})
 	j.tidy(ctx)
 }
 
@@ -501,5 +543,6 @@ func (j *journal) remove(ctx context.Context) {
 	}
 	j.closeFile()
 	j.backlogs = nil
+	j.noteSize(0)
 	j.locked(func() { j.phase = journalAbsent })
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
@@ -33,7 +34,7 @@ func (p *process) AwaitJournal(_ context.Context, holds func() bool) error {
 func (d *testDisk) boot() *store {
 	p := &process{testDisk: d}
 	s := OnDisk(func(topic.Host) storage.Disk { return p }).(*store)
-	s.later = func(func()) {}
+	s.later = func(time.Duration, func()) {}
 	return s
 }
 
@@ -46,11 +47,16 @@ func (d *testDisk) fork(seed int) *testDisk {
 	return c
 }
 
-type tally struct{ reminders, commits, refusals atomic.Int64 }
+type tally struct {
+	reminders, commits, refusals atomic.Int64
+	// others is the number of further logs that a test writes at the same time.
+	others int
+}
 
-func (o *tally) OnDue()          { o.reminders.Add(1) }
-func (o *tally) OnCommit()       { o.commits.Add(1) }
-func (o *tally) OnRefusal(error) { o.refusals.Add(1) }
+func (o *tally) SmallAppends() int { return o.others + 1 }
+func (o *tally) OnDue()            { o.reminders.Add(1) }
+func (o *tally) OnCommit()         { o.commits.Add(1) }
+func (o *tally) OnRefusal(error)   { o.refusals.Add(1) }
 
 // promised is what a log must contain. Its id is 0 if it doesn't exist.
 type promised struct {
@@ -75,6 +81,8 @@ type crashRun struct {
 	before, after [3]promised
 	lastID        topic.ID
 	laps          int64
+	// tune changes the options of each new process, unless it is nil.
+	tune func(*store)
 }
 
 func (r *crashRun) key(i int) topic.Key {
@@ -128,6 +136,10 @@ func (r *crashRun) restart() {
 	r.disk.crash()
 	r.store = r.disk.boot()
 	r.store.journal.size = 2 << 10
+	r.store.journal.maxSize = 2 << 10 // journal_ring_test.go has rings that change
+	if r.tune != nil {
+		r.tune(r.store)
+	}
 	r.store.lingerBytes = 1500 // some trims linger, and others remove their frames
 }
 

@@ -1,12 +1,9 @@
 package segments
 
 import (
-	"cmp"
 	"encoding/binary"
 	"hash/crc32"
 	"math"
-	"slices"
-	"strings"
 )
 
 // The stored format of the journal. No topic's folder begins with a dot.
@@ -22,7 +19,8 @@ const (
 	maxJournal        = 256 << 20
 )
 
-// journalHeader has the first block of the file to itself. The salt keeps events from being taken for commits.
+// journalHeader has the first block of the file to itself. While it is rewritten, a spare one follows the ring. The salt
+// keeps events from being taken for commits.
 type journalHeader struct {
 	salt        uint64
 	size, block int64
@@ -59,6 +57,8 @@ type journalRecord struct {
 	// isBase means that the segment is synced up to pos, so that earlier records aren't needed.
 	isBase bool
 	frames []byte
+	// framesAt is where a decoded record has its frames in the commit's body.
+	framesAt int
 }
 
 // appendTrim follows a record with the place up to which its log is trimmed.
@@ -80,7 +80,7 @@ func (r *journalRecord) appendTo(data []byte) []byte {
 }
 
 func decodeJournalRecords(body []byte) (records []journalRecord, ok bool) {
-	for len(body) > 0 {
+	for size := len(body); len(body) > 0; {
 		var f [7]uint64
 		for i := range f {
 			field, n := binary.Uvarint(body)
@@ -95,75 +95,9 @@ func decodeJournalRecords(body []byte) (records []journalRecord, ok bool) {
 		}
 		records = append(records, journalRecord{
 			prefix: string(body[:name]), salt: f[0], saves: f[1], pos: int64(f[2]), offset: int64(f[3]),
-			isBase: f[4] == 1, frames: body[name : name+frames],
+			isBase: f[4] == 1, frames: body[name : name+frames], framesAt: size - len(body) + int(name),
 		})
 		body = body[name+frames:]
 	}
 	return records, true
-}
-
-type storedCommit struct {
-	number  uint64
-	records []journalRecord
-}
-
-// decodeCommits returns the intact commits in order, and the highest number that a header has.
-func (h journalHeader) decodeCommits(ring []byte) (commits []storedCommit, highest uint64) {
-	for at := 0; at < len(ring); at += int(h.block) {
-		var f [4]uint64
-		if !decodeRecord(ring[at:], commitMagic, f[:]) || f[0] != h.salt {
-			continue
-		}
-		highest = max(highest, f[1])
-		body := ring[at+commitHeaderSize:]
-		if f[2] > uint64(len(body)) || f[3] != uint64(crc32.Checksum(body[:f[2]], castagnoli)) {
-			continue
-		}
-		if records, ok := decodeJournalRecords(body[:f[2]]); ok {
-			commits = append(commits, storedCommit{f[1], records})
-		}
-	}
-	slices.SortStableFunc(commits, func(a, b storedCommit) int { return cmp.Compare(a.number, b.number) })
-	return commits, highest
-}
-
-// backlog is the records of one log, from its latest base record on.
-type backlog struct {
-	records []journalRecord
-	// isComplete means that it has a base record, and that no commit has been lost since.
-	isComplete bool
-	// trimmed is the latest trim among the records, or zero.
-	trimmed cursor
-}
-
-// decodeBacklogs sorts the records by their logs. A commit is written only after its predecessor was synced, so only the last
-// can be torn. hasEnd is false if a part of the ring couldn't be read, which may have had the latest commits.
-func (h journalHeader) decodeBacklogs(ring []byte, hasEnd bool) map[string]*backlog {
-	commits, highest := h.decodeCommits(ring)
-	unbroken := len(commits) // the index from which no commit is missing
-	if hasEnd && unbroken > 0 && highest <= commits[unbroken-1].number+1 {
-		unbroken--
-		for unbroken > 0 && commits[unbroken-1].number+1 == commits[unbroken].number {
-			unbroken--
-		}
-	}
-	backlogs := map[string]*backlog{}
-	for i, c := range commits {
-		for _, r := range c.records {
-			prefix, isTrim := strings.CutSuffix(r.prefix, trimSuffix)
-			b := backlogs[prefix]
-			if isTrim {
-				if f := make([]uint64, 3); b != nil && decodeRecord(r.frames, trimMagic, f) {
-					b.trimmed = decodeCursor(f)
-				}
-				continue
-			}
-			if b == nil || r.isBase || r.salt != b.records[0].salt || r.saves != b.records[0].saves {
-				b = &backlog{isComplete: r.isBase && i >= unbroken}
-				backlogs[r.prefix] = b
-			}
-			b.records = append(b.records, r)
-		}
-	}
-	return backlogs
 }

@@ -3,11 +3,15 @@ package segments
 import (
 	"context"
 
+	"github.com/hupe1980/rivven-cluster/internal/buffers"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
 
 // JournalOwner is the replica of a log that may use the journal. Any log's job may call these methods, so they must not block.
 type JournalOwner interface {
+	// SmallAppends returns how many logs of the node are storing a small write, with the journal or without it. It includes
+	// those that wait for a processor, because on a busy machine few are in a sync at any moment, however many need one.
+	SmallAppends() int
 	// OnDue asks for a call of Settle, because the journal needs its room back.
 	OnDue()
 	// OnCommit counts a sync of the journal.
@@ -51,7 +55,7 @@ func (s *sharing) allow(owner JournalOwner) {
 
 func (s *sharing) onWrite(frames []byte) {
 	if s.owner != nil && len(s.frames)+len(frames) <= s.journal.smallWrite {
-		s.frames = append(s.frames, frames...)
+		s.frames = append(buffers.Grow(s.frames, len(frames)), frames...)
 	}
 }
 
@@ -72,10 +76,7 @@ func (s *sharing) needsSettling() bool {
 // The answer changes slowly (see journalOptions), because joining and leaving cost five syncs together.
 func (s *sharing) wantsJournal(concurrent int) bool {
 	j := s.journal
-	offered := j.offered.Add(int64(len(s.frames)) + j.block/int64(j.minConcurrent)) // commits are padded to whole blocks
-	isOften := (offered-s.offeredAt)*j.minWritesPerLap <= j.ring.Load()
-	s.offeredAt = offered
-	if concurrent >= j.minConcurrent && isOften {
+	if j.noteWrite(s.files.room, &s.offeredAt, len(s.frames), concurrent) {
 		s.credit = min(s.credit+1, j.maxCredit)
 	} else {
 		s.credit = max(s.credit-1, 0)
@@ -127,7 +128,10 @@ func (s *sharing) syncDirty(ctx context.Context) error {
 	return nil
 }
 
-func (s *sharing) forgetWrites() { s.frames = nil }
+func (s *sharing) forgetWrites() {
+	buffers.Put(s.frames)
+	s.frames = nil
+}
 
 // onStored notes that only the journal has the last frames of a segment durably.
 func (s *sharing) onStored(segment string) { s.dirty = segment }

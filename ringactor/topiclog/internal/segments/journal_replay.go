@@ -4,12 +4,21 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"maps"
 	"slices"
-	"strings"
+	"sync/atomic"
 	"syscall"
+
+	"github.com/hupe1980/rivven-cluster/internal/buffers"
 )
+
+// maxRewrite is the size from which a replay writes the frames that it has gathered.
+const maxRewrite = 256 << 10
+
+// errJournalChanged can follow a failed sync, when the cache has forgotten the bytes that the disk never got.
+var errJournalChanged = errors.New("it no longer has what was read from it before")
 
 // recoverFor is called before a log is opened or dropped. The first call replays the journal for all logs. A log whose replay fails,
 // or that has failed as a member, keeps the file until a later call succeeds or mayGiveUp accepts its error. j may be nil.
@@ -31,15 +40,23 @@ func (j *journal) recoverFor(ctx context.Context, s *store, prefix string, mayGi
 		if err != nil {
 			return fmt.Errorf("read the journal %s: %w", j.volume.describe(journalName), err)
 		}
+		var hasChanged atomic.Bool
 		j.each(len(due), func(i int) {
 			m := due[i]
-			switch err := s.replay(ctx, j.volume, m.prefix, j.backlogs[m.prefix]); {
+			err := s.replay(ctx, j, m.prefix)
+			if errors.Is(err, errJournalChanged) {
+				hasChanged.Store(true)
+			}
+			switch {
 			case err == nil, m.prefix == prefix && mayGiveUp(err):
 				j.forget(m)
 			case m.prefix == prefix:
 				failure = fmt.Errorf("replay the journal %s: %w", j.volume.describe(journalName), err)
 			}
 		})
+		if hasChanged.Load() { // the next attempt reads it again
+			j.backlogs = nil
+		}
 		return failure
 	})
 }
@@ -59,6 +76,9 @@ func (j *journal) dueWith(ctx context.Context, prefix string) (due []*member, er
 	if j.backlogs == nil && (isFirst || len(due) > 0) {
 		j.backlogs, err = j.read(ctx)
 	}
+	if err == nil && len(j.backlogs) > 0 {
+		err = j.openFile(ctx)
+	}
 	if !isFirst || err != nil {
 		return due, err
 	}
@@ -75,49 +95,22 @@ func (j *journal) dueWith(ctx context.Context, prefix string) (due []*member, er
 	return due, nil
 }
 
-// read returns nil if there is no file.
-func (j *journal) read(ctx context.Context) (map[string]*backlog, error) {
-	j.closeFile() // its session may remember an error
-	if err := j.openFile(ctx); err != nil {
-		return nil, err
-	}
-	defer j.closeFile()
-	file, data := &blockGuard{files: j.file}, make([]byte, journalHeaderSize)
-	_, unread, err := file.read(ctx, journalName, 0, data)
-	h, ok := decodeJournalHeader(data)
-	switch magic := string(data[:len(journalMagic)]); {
-	case err != nil:
-		return nil, unlessMissing(err)
-	case unread && file.isUnreadable(ctx, journalName, blockSize): // the whole disk fails, and may recover
-		return nil, syscall.EIO
-	case magic != journalMagic && strings.HasPrefix(magic, journalMagic[:6]) && decodeRecord(data, magic, make([]uint64, 3)):
-		return nil, fmt.Errorf("it has the format %q, and this program knows only %s: run the newer version that has written it", magic, journalMagic)
-	case !ok:
-		return map[string]*backlog{}, nil
-	}
-	ring := make([]byte, h.size)
-	n, unread, err := file.read(ctx, journalName, h.block, ring)
-	if err != nil {
-		return nil, err
-	}
-	return h.decodeBacklogs(ring, n == len(ring) && !unread), nil
-}
-
-// replay writes a backlog, which may be nil, to a log that isn't open.
-func (s *store) replay(ctx context.Context, v volume, prefix string, b *backlog) error {
+// replay writes its backlog, if there is one, to a log that isn't open. The caller has the journal's turn.
+func (s *store) replay(ctx context.Context, j *journal, prefix string) error {
+	b := j.backlogs[prefix]
 	if _, _, isLog := parseName(prefix + headSuffix); !isLog || b == nil {
 		return nil
 	}
-	l, err := s.claimOn(ctx, v, prefix)
+	l, err := s.claimOn(ctx, j.volume, prefix)
 	if err != nil {
 		return err
 	}
-	return errors.Join(l.head.applyBacklog(ctx, b), l.files.close())
+	return errors.Join(l.head.applyBacklog(ctx, j.file, b), l.files.close())
 }
 
 // applyBacklog frees the log from the journal if the backlog is complete. Otherwise the state keeps its flag, from which
 // Open learns that the end is lost.
-func (hd *head) applyBacklog(ctx context.Context, b *backlog) error {
+func (hd *head) applyBacklog(ctx context.Context, journal files, b *backlog) error {
 	found, err := hd.load(ctx)
 	s := hd.state
 	switch {
@@ -130,18 +123,17 @@ func (hd *head) applyBacklog(ctx context.Context, b *backlog) error {
 			return err
 		}
 	}
-	if first := b.records[0]; !s.journaled || s.salt != first.salt || s.saves != first.saves {
+	if !s.journaled || s.salt != b.salt || s.saves != b.saves {
 		return nil
 	}
-	err = hd.files.rewriteRecords(ctx, segmentName(hd.files.prefix, s.last), b.records)
+	err = hd.files.rewrite(ctx, segmentName(hd.files.prefix, s.last), journal, b.writes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil || !b.isComplete {
 		return err
 	}
-	last := b.records[len(b.records)-1]
-	hd.synced = max(s.synced, last.pos+int64(len(last.frames)))
+	hd.synced = max(s.synced, b.end)
 	if b.trimmed.pos > hd.readableStart().pos && b.trimmed.pos <= hd.synced {
 		hd.trimmed = b.trimmed
 	}
@@ -151,21 +143,41 @@ func (hd *head) applyBacklog(ctx context.Context, b *backlog) error {
 	return hd.seal(ctx)
 }
 
-// rewriteRecords also writes what the file seems to have, because its last sync may have failed.
-func (lf *logFiles) rewriteRecords(ctx context.Context, name string, records []journalRecord) error {
-	for len(records) > 0 {
-		var data []byte
-		offset := records[0].offset
-		for len(records) > 0 && records[0].offset == offset+int64(len(data)) && len(data) < maxWrite {
-			data = append(data, records[0].frames...)
-			records = records[1:]
+// rewrite copies the frames of a backlog into their segment. It also writes what that file seems to have, because its
+// last sync may have failed.
+func (lf *logFiles) rewrite(ctx context.Context, name string, journal files, writes []storedWrite) error {
+	for len(writes) > 0 {
+		count, size, offset := 0, 0, writes[0].offset
+		for count < len(writes) && writes[count].offset == offset+int64(size) && size < maxRewrite {
+			size += int(writes[count].size)
+			count++
 		}
-		if len(data) == 0 {
-			continue
+		data := buffers.Get(size)[:size]
+		err := readWrites(ctx, journal, writes[:count], data)
+		if err == nil {
+			err = lf.Write(ctx, name, offset, data)
 		}
-		if err := lf.Write(ctx, name, offset, data); err != nil {
+		buffers.Put(data)
+		if err != nil {
 			return err
 		}
+		writes = writes[count:]
 	}
 	return lf.Sync(ctx, name)
+}
+
+// readWrites fills data with the frames of some writes. Errors: errJournalChanged.
+func readWrites(ctx context.Context, journal files, writes []storedWrite, data []byte) error {
+	for _, w := range writes {
+		frames := data[:w.size]
+		n, err := journal.readAt(ctx, journalName, w.at, frames)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.EIO) {
+			return err
+		}
+		if err != nil || n < len(frames) || crc32.Checksum(frames, castagnoli) != w.sum {
+			return errJournalChanged
+		}
+		data = data[w.size:]
+	}
+	return nil
 }

@@ -65,7 +65,7 @@ func failSharedCommit(t *testing.T, failingOp string, areSegmentsBroken bool) {
 	d, owner := newTestDisk(lost, 0), &tally{}
 	p := &busyProcess{process: process{testDisk: d}, onJournal: func(string) error { return nil }}
 	s := OnDisk(func(topic.Host) storage.Disk { return p }).(*store)
-	s.later = func(func()) {}
+	s.later = func(time.Duration, func()) {}
 	logs := openShared(t, s, topic.Host{}, count, 1, owner)
 	for _, l := range logs {
 		fill(t, l, 2, 1, 20)

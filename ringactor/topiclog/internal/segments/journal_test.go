@@ -162,10 +162,16 @@ func FuzzJournal(f *testing.F) {
 		copy(content[int(at)%last:last], data)
 		checkDamagedJournal(t, d)
 
-		h := journalHeader{salt: 1, block: 64}
-		for _, b := range h.decodeBacklogs(h.sealCommit(append(make([]byte, commitHeaderSize), data...), 1), true) {
-			if again, ok := decodeJournalRecords(b.records[0].appendTo(nil)); !ok || !reflect.DeepEqual(again, b.records[:1]) {
-				t.Errorf("%+v comes back as %+v", b.records[0], again)
+		addRecords(map[string]*backlog{}, storedCommit{number: 1}, data)
+		records, _ := decodeJournalRecords(data)
+		for _, r := range records {
+			if !bytes.HasPrefix(data[r.framesAt:], r.frames) {
+				t.Errorf("the frames of %+v are somewhere else", r)
+			}
+			encoded := r.appendTo(nil)
+			r.framesAt = len(encoded) - len(r.frames)
+			if again, ok := decodeJournalRecords(encoded); !ok || !reflect.DeepEqual(again, []journalRecord{r}) {
+				t.Errorf("%+v comes back as %+v", r, again)
 			}
 		}
 	})
@@ -226,8 +232,8 @@ func TestOnlySmallWritesOfManyLogsShareSyncs(t *testing.T) {
 	file := filepath.Join(host.DataDir, "events", journalName)
 	synctest.Test(t, func(t *testing.T) {
 		s, owner := InDirectory("events").(*store), &tally{}
-		s.journal.size = 1 << 20
-		s.later = func(func()) {}
+		s.journal.size, s.journal.minSize, s.journal.maxSize = 1<<20, 1<<20, 1<<20
+		s.later = func(time.Duration, func()) {}
 		logs := openShared(t, s, host, 16, 1, owner)
 		var syncs atomic.Int64
 		defer filesystem.Intercept(func(op, _ string) error {
@@ -239,6 +245,7 @@ func TestOnlySmallWritesOfManyLogsShareSyncs(t *testing.T) {
 		})()
 		run := func(count, writes, size int) (all, shared int64) {
 			var writers sync.WaitGroup
+			owner.others = count - 1
 			for _, l := range logs[:count] {
 				writers.Go(func() {
 					for range writes {
@@ -292,9 +299,9 @@ func TestJournalAddsNoSyncs(t *testing.T) {
 		host := topic.Host{Node: 1, DataDir: t.TempDir()}
 		synctest.Test(t, func(t *testing.T) {
 			s := InDirectory("events").(*store)
-			s.journal.size = 2 << 20
-			s.later = func(func()) {}
-			logs := openShared(t, s, host, c.logs, 1, &tally{})
+			s.journal.size, s.journal.maxSize = 2<<20, 2<<20
+			s.later = func(time.Duration, func()) {}
+			logs := openShared(t, s, host, c.logs, 1, &tally{others: c.callers - 1})
 			var syncs atomic.Int64
 			defer filesystem.Intercept(func(op, _ string) error {
 				if op == "sync" {
@@ -332,7 +339,7 @@ func TestJournalAddsNoSyncs(t *testing.T) {
 
 // A producer reaches each of many partitions only a few times a second, so every write before the join slows a burst.
 func TestBusyLogJoinsWithItsThirdWrite(t *testing.T) {
-	s := sharing{journal: newJournal(InDirectory("events").(*store).journal, goroutines{}, nil)}
+	s := sharing{files: &logFiles{}, journal: newJournal(InDirectory("events").(*store).journal, goroutines{}, nil)}
 	for i, want := range []bool{false, false, true} {
 		if got := s.wantsJournal(16); got != want {
 			t.Errorf("write %d wants the journal: %v, want %v", i+1, got, want)

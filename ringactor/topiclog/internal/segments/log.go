@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
@@ -15,6 +16,10 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
+
+// A seal follows a sync after sealDelay. A member of the journal waits longer, because thousands of them may be busy, and
+// a replay tells how far each was synced.
+const sealDelay, memberSealDelay = time.Second, 10 * time.Second
 
 var errClosed = errors.New("the log is closed")
 
@@ -125,7 +130,11 @@ func (l *log) sealSoon(ctx context.Context) error {
 	}
 	if l.head.unsealed && !l.sealDue {
 		l.sealDue = true
-		l.options.later(func() {
+		delay := sealDelay
+		if l.head.journaled {
+			delay = memberSealDelay
+		}
+		l.options.later(delay, func() {
 			_ = l.use(func() error { // the next method reports it
 				l.sealDue = false
 				l.err = l.head.seal(context.Background())

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/buffers"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/writertable"
@@ -18,7 +19,7 @@ func (l *log) Read(ctx context.Context, offset uint64, maxBytes int) ([]storage.
 	var packed []*logpb.Batch
 	err := l.use(func() (err error) {
 		l.frames.forgetDamage() // a storage that wraps these files has no other way to try again
-		packed, err = l.gaps.readUntil(ctx, offset, maxBytes, hasEvents, func(g *logpb.Gap) bool {
+		packed, err = l.gaps.readUntil(ctx, offset, maxBytes, nil, hasEvents, func(g *logpb.Gap) bool {
 			from, to := g.Offsets()
 			return to > offset || from == offset
 		})
@@ -32,10 +33,21 @@ func (l *log) Read(ctx context.Context, offset uint64, maxBytes int) ([]storage.
 }
 
 // ReadPacked implements [Log].
-func (l *log) ReadPacked(ctx context.Context, offset uint64, maxBytes int) (batches []*logpb.Batch, _ error) {
+func (l *log) ReadPacked(
+	ctx context.Context, offset uint64, maxBytes int, memory *buffers.Set,
+) (batches []*logpb.Batch, _ error) {
 	matters := func(g *logpb.Gap) bool { return g.GetTo().Position().Offset > offset }
 	err := l.use(func() (err error) {
-		batches, err = l.gaps.readUntil(ctx, offset, maxBytes, hasEvents, matters)
+		batches, err = l.gaps.readUntil(ctx, offset, maxBytes, memory, hasEvents, matters)
+		return err
+	})
+	return batches, err
+}
+
+// Outline implements [Log].
+func (l *log) Outline(ctx context.Context, offset uint64) (batches []*logpb.Batch, _ error) {
+	err := l.use(func() (err error) {
+		batches, err = l.frames.outline(ctx, offset, l.options.outlineBytes)
 		return err
 	})
 	return batches, err
@@ -46,7 +58,7 @@ func (l *log) ReadAfter(ctx context.Context, from topic.Position, maxBytes int) 
 	isWanted := func(b *logpb.Batch) bool { return storage.Compare(b.End(), from) > 0 }
 	matters := func(g *logpb.Gap) bool { return storage.Compare(g.To.Position(), from) > 0 }
 	err := l.use(func() (err error) {
-		batches, err = l.gaps.readUntil(ctx, from.Offset, maxBytes, isWanted, matters)
+		batches, err = l.gaps.readUntil(ctx, from.Offset, maxBytes, nil, isWanted, matters)
 		return err
 	})
 	return slices.DeleteFunc(batches, func(b *logpb.Batch) bool { return !isWanted(b) }), err

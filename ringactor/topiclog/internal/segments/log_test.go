@@ -72,7 +72,7 @@ func readFrom(t testing.TB, l storage.Log, offset uint64, maxBytes int) (uint64,
 // realSizes returns a storage on a test disk that has the sizes of one in a directory. Its seals are never due.
 func realSizes(d *testDisk) storage.Storage {
 	o := InDirectory("").(*store).options
-	o.later = func(func()) {}
+	o.later = func(time.Duration, func()) {}
 	return newStore(o, d.storage().(*store).volume)
 }
 
@@ -208,6 +208,23 @@ func TestBadCallsAreRefused(t *testing.T) {
 	for _, key := range []topic.Key{{Topic: "../x", TopicID: "ab"}, {Topic: "x", TopicID: "../ab"}} {
 		if _, err := newTestDisk(lost, 0).storage().Open(t.Context(), topic.Host{}, key, 1); err == nil {
 			t.Errorf("%#v was opened", key)
+		}
+	}
+}
+
+func TestSearchAmongLargeBatchesReadsLittle(t *testing.T) {
+	const count, size = 200, 64 << 10
+	d := newTestDisk(lost, 0)
+	s := d.boot()
+	s.segmentBytes = 2 * count * size
+	l := openAt(t, s, topic.Host{}, 0, 1)
+	fill(t, l, count, 1, size)
+	for offset := uint64(1); offset < count; offset += 7 {
+		l.frames.forgetPlaces()
+		d.read = 0
+		batches, err := l.Read(t.Context(), offset, 1)
+		if err != nil || batches[0].Offset != offset || d.read > 9*size {
+			t.Fatalf("finding offset %d has read %d bytes, with the error %v", offset, d.read, err)
 		}
 	}
 }

@@ -237,7 +237,7 @@ func TestBadBlockIsRarelyRead(t *testing.T) {
 	l := open(t, d.storage(), 2)
 	d.files[testHead].unreadable = 9000
 	for i := range 600 {
-		_, err := l.ReadPacked(t.Context(), 8, 1<<20)
+		_, err := l.ReadPacked(t.Context(), 8, 1<<20, nil)
 		if GapOf(err) == nil {
 			t.Fatalf("the read has ended with %v", err)
 		}

@@ -70,7 +70,7 @@ func (pt *patcher) answer(ctx context.Context, question *logpb.Mend, maxBytes in
 	end := question.Gap.GetTo().GetPos() - shift
 	isBeyond := func(b *logpb.Batch) bool { return storage.Compare(b.End(), to) > 0 }
 	for err == nil && at.pos < pt.frames.tail.pos && at.pos < end {
-		patch.Batches, _, err = pt.frames.read(ctx, at.pos, int(min(int64(maxBytes), end-at.pos)))
+		patch.Batches, _, err = pt.frames.read(ctx, at.pos, int(min(int64(maxBytes), end-at.pos)), nil)
 		if len(patch.Batches) > 0 {
 			patch.Batches = slices.DeleteFunc(patch.Batches, isBeyond)
 			patch.Pos = at.pos + shift

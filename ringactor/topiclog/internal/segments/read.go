@@ -6,12 +6,16 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/hupe1980/rivven-cluster/internal/buffers"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage"
 )
 
 // maxRead limits what one Read returns, whatever its caller allows.
 const maxRead = 16 << 20
+
+// maxOutlined limits the batches of one Outline.
+const maxOutlined = 64
 
 // locate returns the pos of the first frame that a Read returns, or of a gap that may contain that frame.
 func (fl *frameList) locate(ctx context.Context, offset uint64) (int64, error) {
@@ -34,7 +38,9 @@ func (fl *frameList) locate(ctx context.Context, offset uint64) (int64, error) {
 
 // read returns the intact batches from a pos on, with all their events in one buffer, and the pos after them. If
 // none has events, it has stopped at damage or at the end of the log.
-func (fl *frameList) read(ctx context.Context, pos int64, maxBytes int) (batches []*logpb.Batch, next int64, _ error) {
+func (fl *frameList) read(
+	ctx context.Context, pos int64, maxBytes int, memory *buffers.Set,
+) (batches []*logpb.Batch, next int64, _ error) {
 	var data []byte // from pos on
 	var last cursor // after the last batch that has events
 	for size := 0; pos < fl.tail.pos; {
@@ -47,10 +53,11 @@ func (fl *frameList) read(ctx context.Context, pos int64, maxBytes int) (batches
 			if err != nil {
 				return nil, 0, err
 			}
-			more := make([]byte, min(max(want, int64(f.size())), fl.tail.pos-pos))
-			if len(more) < f.size() {
+			length := int(min(max(want, int64(f.size())), fl.tail.pos-pos))
+			if length < f.size() {
 				break
 			}
+			more := memory.Get(length)[:length]
 			n := copy(more, data)
 			if _, err := fl.segments.readAt(ctx, pos+int64(n), more[n:]); err != nil {
 				return nil, 0, err
@@ -82,6 +89,35 @@ func (fl *frameList) read(ctx context.Context, pos int64, maxBytes int) (batches
 		fl.notePlace(last.end.Offset, last.pos)
 	}
 	return batches, pos, nil
+}
+
+// outline returns the batches from an offset on without their events, as long as they have several and are large. It reads
+// only their headers. The first begins at the offset.
+func (fl *frameList) outline(ctx context.Context, offset uint64, minSize int) (batches []*logpb.Batch, _ error) {
+	pos, err := fl.locate(ctx, offset)
+	if err != nil {
+		return nil, err
+	}
+	header := make([]byte, frameHeaderSize+binary.MaxVarintLen32)
+	for pos < fl.tail.pos && len(batches) < maxOutlined {
+		if _, err := fl.segments.readAt(ctx, pos, header); err != nil {
+			return nil, err
+		}
+		f, ok := decodeFrame(header, fl.state.salt, pos)
+		if !ok || f.offset > offset || f.count == 1 || f.count > 0 && f.size() < minSize {
+			break
+		}
+		pos = f.after().pos
+		if end := f.end().Offset; end > offset {
+			b := f.summary()
+			b.Offset = offset
+			b.Count = uint32(end - offset)
+			batches = append(batches, b)
+			offset = end
+			fl.notePlace(offset, pos)
+		}
+	}
+	return batches, nil
 }
 
 // readSize returns how much to read from a pos. While frames are large it asks their headers, because

@@ -14,6 +14,9 @@ import (
 // A search first reads minProbe bytes in one place, and more at a time if it finds no header there.
 const minProbe, maxProbe = 4 << 10, 64 << 10
 
+// maxHops is the number of frames below which a search goes from header to header. To bisect, it has to read half a frame.
+const maxHops = 32
+
 // window reads a log through a pooled buffer, so that a scan of many small frames needs few reads of the files. It keeps
 // one contiguous range of bytes, and replaces that when a caller asks for bytes outside it.
 type window struct {
@@ -27,12 +30,12 @@ type window struct {
 }
 
 func (fl *frameList) newWindow(end int64, ahead int) *window {
-	w := &window{frames: fl, buffer: buffers.Get().(*[]byte), end: end, ahead: ahead}
+	w := &window{frames: fl, buffer: scratch.Get().(*[]byte), end: end, ahead: ahead}
 	*w.buffer = (*w.buffer)[:0]
 	return w
 }
 
-func (w *window) close() { buffers.Put(w.buffer) }
+func (w *window) close() { scratch.Put(w.buffer) }
 
 // from returns at least n bytes from a pos on, which must lie before the window's end. They are valid until the next call.
 func (w *window) from(ctx context.Context, pos int64, n int) ([]byte, error) {
@@ -110,25 +113,30 @@ func (b *boundary) hasGap() bool { return b.before.pos != b.next.pos }
 //
 // Say that 1 MiB of frames holds the offsets 0 to 999, and that offset 700 is wanted. The search scans for the salt from
 // the middle on, and finds the header of offset 500. That doesn't match, so it goes on in the upper half. After about
-// eight such steps no more than minProbe bytes are left, whose frames it checks one by one.
+// five such steps only maxHops frames are left, whose headers it checks one by one.
 func (fl *frameList) search(
 	ctx context.Context, from cursor, limit int64, matches func(*frame) bool,
 ) (boundary, error) {
 	w := fl.newWindow(fl.tail.pos, minProbe)
 	defer w.close()
-	for limit-from.pos > minProbe {
-		middle := from.pos + (limit-from.pos)/2
-		f, ok, err := w.next(ctx, middle, limit)
-		switch {
-		case err != nil:
-			return boundary{}, err
-		case ok && !matches(&f):
-			from = fl.placeAfter(&f)
-		default:
-			limit = middle
+	for lastSize := int64(0); ; {
+		for limit-from.pos > max(minProbe, maxHops*lastSize) {
+			middle := from.pos + (limit-from.pos)/2
+			f, ok, err := w.next(ctx, middle, limit)
+			switch {
+			case err != nil:
+				return boundary{}, err
+			case !ok: // a frame is at least this long
+				lastSize = limit - middle
+				limit = middle
+			case matches(&f):
+				lastSize = int64(f.size())
+				limit = middle
+			default:
+				lastSize = int64(f.size())
+				from = fl.placeAfter(&f)
+			}
 		}
-	}
-	for {
 		f, ok, err := w.next(ctx, from.pos, w.end)
 		if !ok {
 			return boundary{from, frame{pos: fl.tail.pos, epoch: fl.tail.end.Epoch, offset: fl.tail.end.Offset}}, err
@@ -136,6 +144,7 @@ func (fl *frameList) search(
 		if matches(&f) {
 			return boundary{from, f}, nil
 		}
+		lastSize = int64(f.size())
 		from = fl.placeAfter(&f)
 	}
 }

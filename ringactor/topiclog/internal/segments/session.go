@@ -229,6 +229,13 @@ func (s *session) closeIdle(ctx context.Context, keep string) {
 	})
 }
 
+func (s *session) reserve(ctx context.Context, name string, offset, length int64) error {
+	return s.with(ctx, name, func(f *descriptor) error {
+		f.dirty = true
+		return filesystem.Reserve(f.File, offset, length)
+	})
+}
+
 func (s *session) punch(ctx context.Context, name string, offset, length int64) {
 	_ = s.with(ctx, name, func(f *descriptor) error { return punchHole(f.File, offset, length) }) // the room comes back with the segment
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 	"syscall"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
@@ -50,6 +51,8 @@ type files interface {
 	checkLink(ctx context.Context, name string) error
 	// closeIdle gives back the descriptors that are rarely needed: all but those of numbered segments, and of one more file.
 	closeIdle(ctx context.Context, keep string)
+	// reserve makes a file end after some zeros, and takes their room on the disk if the system can. It needs a Sync.
+	reserve(ctx context.Context, name string, offset, length int64) error
 	// punch frees a part of a file that is never read again, if the file system can.
 	punch(ctx context.Context, name string, offset, length int64)
 	// uncache makes the next read of a part of a file go to the disk, if the system can. The length 0 reaches to the end.
@@ -73,12 +76,14 @@ type options struct {
 	slackBytes int64
 	// lingerBytes of trimmed batches may wait for their removal, if the disk has plenty of room.
 	lingerBytes int64
+	// outlineBytes is the size from which reading only the header of a frame is cheaper than reading on.
+	outlineBytes int
 	// places is the size of the cache of that name.
 	places int
 	// salt returns the salt of a new log.
 	salt func(topic.ID) uint64
-	// later runs a function soon, on another goroutine. If it is nil, a log is sealed at once after each sync.
-	later   func(func())
+	// later runs a function after a delay, on another goroutine. If it is nil, a log is sealed at once after each sync.
+	later   func(time.Duration, func())
 	journal journalOptions
 }
 

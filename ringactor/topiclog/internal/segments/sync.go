@@ -32,9 +32,7 @@ func (ap *appender) syncShared(ctx context.Context) error {
 	if !s.canStore(unsynced) || !ap.head.isVersion2() {
 		return ap.sync(ctx)
 	}
-	concurrent := s.journal.syncing.Add(1)
-	defer s.journal.syncing.Add(-1)
-	if !s.wantsJournal(int(concurrent)) || !ap.storeRecord(ctx) {
+	if !s.wantsJournal(s.owner.SmallAppends()) || !ap.storeRecord(ctx) {
 		return ap.leaveJournal(ctx)
 	}
 	last := ap.segments.active().name

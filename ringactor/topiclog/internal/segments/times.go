@@ -189,7 +189,7 @@ func (ti *timeIndex) scanOlder(ctx context.Context, from, uncoveredTo uint64, ms
 	isNew := from < uncoveredTo
 	for err == nil && scanned.weight < ti.options.checkpointBytes && (!isNew || scanned.end.Offset < uncoveredTo) {
 		var batches []*logpb.Batch
-		batches, pos, err = ti.frames.read(ctx, pos, int(min(ti.options.checkpointBytes/4, storage.MaxBytes)))
+		batches, pos, err = ti.frames.read(ctx, pos, int(min(ti.options.checkpointBytes/4, storage.MaxBytes)), nil)
 		if len(batches) == 0 {
 			return scanned.end.Offset, err
 		}
