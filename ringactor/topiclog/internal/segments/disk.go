@@ -24,7 +24,7 @@ func OnDisk(disk func(topic.Host) storage.Disk) storage.Storage {
 		salt: func(id topic.ID) uint64 { return uint64(id) * 0x9e3779b97f4a7c15 },
 		// Every log joins at once, and the ring often wraps, grows and shrinks.
 		journal: journalOptions{
-			size: 8 << 10, minSize: 512, maxSize: 32 << 10, block: 64, smallWrite: 1 << 10,
+			size: 8 << 10, minSize: 512, maxSize: 32 << 10, keptBytes: 32 << 10, block: 64, smallWrite: 1 << 10,
 			minConcurrent: 1, joinAt: 1, maxCredit: 1, writesPerLap: 4, reviewEvery: 16, backoff: 4,
 		},
 	}

@@ -30,6 +30,8 @@ type journalOptions struct {
 	// size is the ring's length in bytes at first, and maxSize the most that it grows to. A disk that allows less than
 	// minSize gets no journal.
 	size, minSize, maxSize int64
+	// A ring of up to keptBytes is read into memory for its replay.
+	keptBytes int64
 	// Commits begin at multiples of block, so that a torn one can't harm its neighbours.
 	block int64
 	// smallWrite is the most bytes of frames that one record contains. A log syncs a larger write itself.
@@ -125,8 +127,9 @@ type journal struct {
 	// can tell whether one is missing.
 	head   int64
 	number uint64
-	// backlogs has the content of a retired file by prefix, once it has been read.
+	// backlogs describes the content of a retired file by prefix, once it has been read. kept is that file if it is small.
 	backlogs map[string]*backlog
+	kept     []byte
 }
 
 // member stands for a log that relies on the journal, and keeps the records that it may need from being overwritten. If
@@ -543,6 +546,7 @@ func (j *journal) remove(ctx context.Context) {
 	}
 	j.closeFile()
 	j.backlogs = nil
+	j.kept = nil
 	j.noteSize(0)
 	j.locked(func() { j.phase = journalAbsent })
 }

@@ -12,6 +12,24 @@ import (
 
 // This file finds out what a replay has to write. A ring may be larger than a node's memory, so the frames stay in it.
 
+// keptFile answers the reads of a small journal from memory, which saves a call of the disk for each record.
+type keptFile struct {
+	files
+	content []byte
+}
+
+func (f keptFile) readAt(_ context.Context, _ string, offset int64, buffer []byte) (int, error) {
+	return copy(buffer, f.content[min(offset, int64(len(f.content))):]), nil
+}
+
+// source returns the file from which a replay takes the frames. The caller has the turn.
+func (j *journal) source() files {
+	if j.kept == nil {
+		return j.file
+	}
+	return keptFile{j.file, j.kept}
+}
+
 // scanBytes is how much of the ring is read at once to find the commits.
 const scanBytes = 1 << 20
 
@@ -45,6 +63,7 @@ type storedCommit struct {
 // read returns the backlogs by prefix, or nil if there is no file.
 func (j *journal) read(ctx context.Context) (map[string]*backlog, error) {
 	j.closeFile() // its session may remember an error
+	j.kept = nil
 	if err := j.openFile(ctx); err != nil {
 		return nil, err
 	}
@@ -57,7 +76,16 @@ func (j *journal) read(ctx context.Context) (map[string]*backlog, error) {
 	if !ok {
 		return map[string]*backlog{}, nil
 	}
-	return h.readBacklogs(ctx, file)
+	if h.size <= j.keptBytes {
+		content := make([]byte, h.block+h.size)
+		n, unread, err := file.read(ctx, journalName, h.block, content[h.block:])
+		if err != nil {
+			return nil, err
+		}
+		j.kept = content[:int(h.block)+n]
+		return h.readBacklogs(ctx, &blockGuard{files: j.source()}, !unread)
+	}
+	return h.readBacklogs(ctx, file, true)
 }
 
 func readJournalHeader(ctx context.Context, file *blockGuard) (_ journalHeader, ok bool, _ error) {
@@ -107,8 +135,8 @@ func (h journalHeader) findCommits(ctx context.Context, file *blockGuard) (all [
 }
 
 // readBacklogs sorts the records by their logs. A commit is written only after its predecessor was synced, so only the
-// last can be torn.
-func (h journalHeader) readBacklogs(ctx context.Context, file *blockGuard) (map[string]*backlog, error) {
+// last can be torn. isWhole is false if the file is known to lack some of its blocks.
+func (h journalHeader) readBacklogs(ctx context.Context, file *blockGuard, isWhole bool) (map[string]*backlog, error) {
 	commits, hasEnd, err := h.findCommits(ctx, file)
 	if err != nil {
 		return nil, err
@@ -132,7 +160,7 @@ func (h journalHeader) readBacklogs(ctx context.Context, file *blockGuard) (map[
 		}
 		last = c.number
 	}
-	hasEnd = hasEnd && last > 0 && commits[len(commits)-1].number <= last+1
+	hasEnd = isWhole && hasEnd && last > 0 && commits[len(commits)-1].number <= last+1
 	for _, b := range backlogs {
 		b.isComplete = hasEnd && b.baseIn >= unbrokenFrom
 	}

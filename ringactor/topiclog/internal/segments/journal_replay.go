@@ -76,7 +76,7 @@ func (j *journal) dueWith(ctx context.Context, prefix string) (due []*member, er
 	if j.backlogs == nil && (isFirst || len(due) > 0) {
 		j.backlogs, err = j.read(ctx)
 	}
-	if err == nil && len(j.backlogs) > 0 {
+	if err == nil && len(j.backlogs) > 0 && j.kept == nil {
 		err = j.openFile(ctx)
 	}
 	if !isFirst || err != nil {
@@ -105,7 +105,7 @@ func (s *store) replay(ctx context.Context, j *journal, prefix string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(l.head.applyBacklog(ctx, j.file, b), l.files.close())
+	return errors.Join(l.head.applyBacklog(ctx, j.source(), b), l.files.close())
 }
 
 // applyBacklog frees the log from the journal if the backlog is complete. Otherwise the state keeps its flag, from which

@@ -35,6 +35,7 @@ func newResizeRun(t *testing.T, l loss, calls int) *resizeRun {
 		s.segmentBytes = 1 << 20 // a new segment would end the membership
 		s.journal.size = smallRing
 		s.journal.maxSize = largeRing
+		s.journal.keptBytes = smallRing
 		s.journal.writesPerLap = 2
 		s.journal.reviewEvery = 4
 	}
@@ -277,6 +278,7 @@ func TestReplayDoesNotHoldTheRingInMemory(t *testing.T) {
 func TestJournalThatChangesDuringItsReplayIsReadAgain(t *testing.T) {
 	d := journaledDisk(t)
 	s, first := d.boot(), topic.Key{Topic: testKey.Topic, TopicID: testKey.TopicID}
+	s.journal.keptBytes = 0
 	d.isFull = true
 	_, err := s.Open(t.Context(), topic.Host{}, first, 11)
 	expectError(t, err, "replay the journal")

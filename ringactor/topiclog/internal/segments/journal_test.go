@@ -121,13 +121,17 @@ func TestHarmToTheJournalCostsOnlyTheEndsOfItsMembers(t *testing.T) {
 			maps.DeleteFunc(d.files, func(name string, _ *testFile) bool { return strings.Contains(name, "-1.") })
 		}, "1:0-4 12: 3:0-2"},
 	} {
-		d := journaledDisk(t)
-		tc.harm(d)
-		for range 2 {
-			if got := describeLogs(t, d.boot(), topic.Host{}); got != tc.want || d.files[journalName] != nil {
-				t.Errorf("%s: got %s in %v, want %s", name, got, d.names(), tc.want)
+		for _, keptBytes := range []int64{0, 1 << 20} {
+			d := journaledDisk(t)
+			tc.harm(d)
+			for range 2 {
+				s := d.boot()
+				s.journal.keptBytes = keptBytes
+				if got := describeLogs(t, s, topic.Host{}); got != tc.want || d.files[journalName] != nil {
+					t.Errorf("%s: got %s in %v, want %s", name, got, d.names(), tc.want)
+				}
+				d.crash()
 			}
-			d.crash()
 		}
 	}
 }
