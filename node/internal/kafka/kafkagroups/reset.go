@@ -26,6 +26,8 @@ func explain(group string, err error) error {
 		return ErrHasMembers
 	case errors.Is(err, TooManyGroups):
 		return fmt.Errorf("%w: the cluster already has %d groups", ringactor.ErrInvalid, MaxGroups)
+	case errors.Is(err, Loading):
+		return fmt.Errorf("%w: the groups are still being counted: try again", ringactor.ErrUnavailable)
 	case errors.Is(err, TooManyOffsets):
 		return fmt.Errorf("%w: these are too many offsets for one group, or for one reset", ringactor.ErrInvalid)
 	}

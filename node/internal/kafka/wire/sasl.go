@@ -85,8 +85,8 @@ func (c *Conn) readBareToken(f *Frame) error {
 	challenge, err := c.exchange(message)
 	c.expectsBareToken = challenge != nil
 	if err != nil {
-		c.retire() // this version has no answer for that
-		return nil
+		c.retire()
+		return nil //nolint:nilerr // this version has no answer for a refusal, which is logged already
 	}
 	return c.write(append(binary.BigEndian.AppendUint32(nil, uint32(len(challenge))), challenge...))
 }
