@@ -41,8 +41,8 @@ func AsWorkflow(w settings.Workflow) KindOption {
 	}
 }
 
-// EncodedHandler is for the groups of Kafka's clients, and apps don't need it. It replaces the handler of a durable kind
-// by one that decodes and encodes the states itself. That must not change the bytes that it gets or returns.
+// EncodedHandler is for the groups of Kafka's clients, and apps don't need it. It replaces the handler of a durable
+// kind by one that decodes and encodes the states itself. That must not change the bytes that it gets or returns.
 func EncodedHandler(handler durable.Handler) KindOption {
 	return func(k *Kind) { k.handler = handler }
 }

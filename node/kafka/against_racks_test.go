@@ -97,7 +97,9 @@ func (z zonedServers) answersAboutRacks() map[string]string {
 	const name = "orders"
 	leader := z.create(name, 1)
 	follower, third := (leader+1)%3, (leader+2)%3
-	roles := map[int32]string{-1: "nobody", int32(leader + 1): "leader", int32(follower + 1): "follower", int32(third + 1): "third"}
+	roles := map[int32]string{
+		-1: "nobody", int32(leader + 1): "leader", int32(follower + 1): "follower", int32(third + 1): "third",
+	}
 	for range 5 {
 		z.until("a record is stored", func() bool {
 			answer := z.ask(leader, kafka.Produce(name, 0, kafka.Batch(nil, "a")))
@@ -114,7 +116,7 @@ func (z zonedServers) answersAboutRacks() map[string]string {
 		}
 		p := z.ask(asked, r).(*kmsg.FetchResponse).Topics[0].Partitions[0]
 		if p.ErrorCode != 0 {
-			return fmt.Sprintf("%s, names %s", kerr.TypedErrorForCode(p.ErrorCode).Message, roles[p.PreferredReadReplica])
+			return fmt.Sprintf("%v, names %s", kerr.ErrorForCode(p.ErrorCode), roles[p.PreferredReadReplica])
 		}
 		return fmt.Sprintf("names %s, bounds %d %d %d, has records: %t", roles[p.PreferredReadReplica],
 			p.LogStartOffset, p.LastStableOffset, p.HighWatermark, len(p.RecordBatches) > 0)
@@ -147,8 +149,8 @@ func (z zonedServers) answersAboutRacks() map[string]string {
 func TestAgainstKafkaInZones(t *testing.T) {
 	theirs, ours := startInZones(t)
 	want, got := theirs.answersAboutRacks(), ours.answersAboutRacks()
-	// A client stays with a broker that no longer leads, because that serves it. Kafka's follower then sends the records
-	// across zones, and we send the client on.
+	// A client stays with a broker that no longer leads, because that serves it. Kafka's follower then sends the
+	// records across zones, and we send the client on.
 	want["a follower elsewhere"] = want["a follower's rack"]
 	for what := range want {
 		if got[what] != want[what] {
@@ -157,9 +159,10 @@ func TestAgainstKafkaInZones(t *testing.T) {
 	}
 }
 
-// BenchmarkZones lets a consumer in one zone read 60 MB, which a producer spreads over 12 partitions meanwhile. It reports
-// the megabytes that the consumer gets from other zones. For our nodes it adds what the replicas in other zones have
-// given to any reader, which would also show records that the node in the zone passes on. Run it with -benchtime=1x.
+// BenchmarkZones lets a consumer in one zone read 60 MB, which a producer spreads over 12 partitions meanwhile. It
+// reports the megabytes that the consumer gets from other zones. For our nodes it adds what the replicas in other zones
+// have given to any reader, which would also show records that the node in the zone passes on. Run it with
+// -benchtime=1x.
 func BenchmarkZones(b *testing.B) {
 	const records, step = 60_000, 20
 	theirs, ours := startInZones(b)
@@ -169,7 +172,8 @@ func BenchmarkZones(b *testing.B) {
 				c, name := *ours.nodes, "orders-"+rack
 				c.t = b
 				z.create(name, 12)
-				servers := []kgo.Opt{kgo.SeedBrokers(z.addresses...), kgo.SASL(plain.Auth{User: "any", Pass: "any"}.AsMechanism())}
+				signIn := kgo.SASL(plain.Auth{User: "any", Pass: "any"}.AsMechanism())
+				servers := []kgo.Opt{kgo.SeedBrokers(z.addresses...), signIn}
 				var from sources
 				producer := c.plainProducer(servers...)
 				consumer := c.client(append(servers, kgo.ConsumeTopics(name), kgo.Rack(rack), kgo.WithHooks(&from))...)

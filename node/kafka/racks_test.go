@@ -32,17 +32,19 @@ func zoneOf(i int) string { return fmt.Sprint("zone-", i+1) }
 func inZones(cfg *node.Config) { cfg.Zone = zoneOf(int(cfg.ID - 1)) }
 
 func zonedRecord(name string, number int) *kgo.Record {
-	return &kgo.Record{Topic: name, Key: fmt.Append(nil, number), Value: fmt.Appendf(nil, "%0*d", zonedValueBytes, number)}
+	value := fmt.Appendf(nil, "%0*d", zonedValueBytes, number)
+	return &kgo.Record{Topic: name, Key: fmt.Append(nil, number), Value: value}
 }
 
-// createInZones creates a topic with one partition, and returns the indexes of its leader and of a follower that is in sync.
+// createInZones creates a topic with one partition, and returns the indexes of its leader and of a follower that is in
+// sync.
 func (c *cluster) createInZones(name string, configs ...string) (leader, follower int) {
 	w := c.dial(0)
 	wantCode(c.t, "creating", w.createTopic(name, 3, configs...), nil)
 	c.until("the partition is online", func() bool { return c.described(name).Partitions[0].State == topic.Online })
 	leader = int(w.metadata(name, false).Partitions[0].Leader) - 1
 	follower = (leader + 1) % len(c.nodes)
-	c.until("the leader names the follower", func() bool { return c.namedFor(leader, name, zoneOf(follower)) == follower })
+	c.until("the follower is named", func() bool { return c.namedFor(leader, name, zoneOf(follower)) == follower })
 	return leader, follower
 }
 
@@ -302,7 +304,8 @@ func TestNodeBehindOneAddressNamesNoReplicaAndReadsItsOwnCopy(t *testing.T) {
 		r := fetchRequest(name, offset)
 		r.MaxWaitMillis = 20
 		consumer.fetch(r) // it leaves a tail
-		wantCode(t, "produce", producer.produce(name, 0, kafka.Batch(nil, strings.Repeat("x", zonedValueBytes))).ErrorCode, nil)
+		batch := kafka.Batch(nil, strings.Repeat("x", zonedValueBytes))
+		wantCode(t, "produce", producer.produce(name, 0, batch).ErrorCode, nil)
 		r.MaxWaitMillis = 30_000
 		if got := len(consumer.records(r)); got != 1 {
 			t.Fatalf("got %d records at offset %d", got, offset)
@@ -318,7 +321,7 @@ func TestJavaAndLibrdkafkaReadWithinTheirZone(t *testing.T) {
 	for name, program := range map[string]func(testing.TB) []string{
 		"java": func(t testing.TB) []string {
 			libs := filepath.Join(kafkaLibs(t), "*")
-			return []string{"java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", libs, "testdata/RoundTrips.java"}
+			return []string{"java", "-XX:TieredStopAtLevel=1", "-cp", libs, "testdata/RoundTrips.java"}
 		},
 		"librdkafka": func(t testing.TB) []string { return []string{kafkaPython(t), "testdata/round_trips.py"} },
 	} {
@@ -328,7 +331,8 @@ func TestJavaAndLibrdkafkaReadWithinTheirZone(t *testing.T) {
 			leader, follower := c.createInZones(name)
 			var trips roundTrips
 			servers := c.address(0) + "," + c.address(1) + "," + c.address(2)
-			c.runProgram(trips.report, append(command, name, "bootstrap.servers="+servers, "client.rack="+zoneOf(follower))...)
+			command = append(command, name, "bootstrap.servers="+servers, "client.rack="+zoneOf(follower))
+			c.runProgram(trips.report, command...)
 			readMore := func() {
 				before, _ := trips.state()
 				c.until("the client has read 30 more records", func() bool {

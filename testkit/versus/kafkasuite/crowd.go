@@ -23,7 +23,8 @@ var (
 const (
 	// arrivalTime is how long it takes until all members have been started, as in a large deployment.
 	arrivalTime = 10 * time.Second
-	// idleRounds is how many times longer than other rounds a group idles. Members send a request only every few seconds.
+	// idleRounds is how many times longer than other rounds a group idles. Members send a request only every few
+	// seconds.
 	idleRounds = 5
 )
 
@@ -41,7 +42,8 @@ func (b *bench) crowdCases(systems []string) (cases []runner.Case) {
 			}
 			return b.measure(ctx, r, setup{workload: crowded}, do)
 		}
-		c := runner.Case{Name: name, Unit: unit, Slow: true, Limits: []runner.Limit{limit}, Rounds: func() int { return 3 }}
+		c := runner.Case{Name: name, Unit: unit, Slow: true, Limits: []runner.Limit{limit}}
+		c.Rounds = func() int { return 3 }
 		c.Measure = runner.Each(measure, systems...)
 		delete(c.Measure, fastKafka)
 		cases = append(cases, c)
@@ -155,7 +157,8 @@ func (c *crowd) disperse() {
 	c.running.Wait()
 }
 
-// form returns the seconds of processor time that the servers need until a new group is formed. P50 is the time that passes.
+// form returns the seconds of processor time that the servers need until a new group is formed. P50 is the time that
+// passes.
 func (p protocol) form(s *session, _ time.Duration) (runner.Sample, error) {
 	c := s.gather(p)
 	defer c.disperse()

@@ -16,8 +16,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
 )
 
-// amidMetadata runs work while one client for each partition asks for the topic's metadata, again and again. That leaves
-// no processor idle. answers counts what the clients get.
+// amidMetadata runs work while one client for each partition asks for the topic's metadata, again and again. That
+// leaves no processor idle. answers counts what the clients get.
 func (s *session) amidMetadata(work func(answers *atomic.Int64) error) error {
 	ctx, stop := context.WithCancel(s.ctx)
 	var answers atomic.Int64
@@ -125,5 +125,6 @@ func (s *session) timeNewTopic(admin *kgo.Client) (time.Duration, error) {
 		return 0, err
 	}
 	took := time.Since(began)
-	return took, runner.Until(s.ctx, func() error { return side.deleteTopic(s.ctx) }) // Kafka's brokers learn of it later
+	// Kafka's brokers may not know the topic yet.
+	return took, runner.Until(s.ctx, func() error { return side.deleteTopic(s.ctx) })
 }

@@ -117,10 +117,12 @@ func (s *session) createTopic() error {
 // requestTopic repeats CreateTopics until the topic exists.
 func (s *session) requestTopic(admin *kgo.Client) error {
 	request := kmsg.NewPtrCreateTopicsRequest()
-	request.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: s.topic, NumPartitions: int32(s.partitions), ReplicationFactor: replicas}}
+	request.Topics = []kmsg.CreateTopicsRequestTopic{
+		{Topic: s.topic, NumPartitions: int32(s.partitions), ReplicationFactor: replicas},
+	}
 	return runner.Until(s.ctx, func() error {
 		answer, err := request.RequestWith(s.ctx, admin)
-		if err != nil || answer.Topics[0].ErrorCode == kerr.TopicAlreadyExists.Code { // an earlier attempt has succeeded
+		if err != nil || answer.Topics[0].ErrorCode == kerr.TopicAlreadyExists.Code { // by an earlier attempt
 			return err
 		}
 		return kerr.ErrorForCode(answer.Topics[0].ErrorCode)

@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// A starved server gets starvedQuota of processor time in each starvedPeriod, as a container with a limit of 100m does.
+	// A starved server gets starvedQuota of processor time in each starvedPeriod, as a container with a limit of 100m
+	// does.
 	starvedQuota, starvedPeriod = 10 * time.Millisecond, 100 * time.Millisecond
 	// starvedRounds is how many times longer than other rounds the servers starve.
 	starvedRounds = 30
@@ -19,8 +20,9 @@ const (
 	starvedPatience = 30 * time.Second
 )
 
-// starve lets a crowd gather on starved servers, and creates one topic after the other meanwhile. It returns the seconds that
-// the slowest takes until it has a leader. That needs a commit of the controller, and not only of the metadata's leader.
+// starve lets a crowd gather on starved servers, and creates one topic after the other meanwhile. It returns the
+// seconds that the slowest takes until it has a leader. That needs a commit of the controller, and not only of the
+// metadata's leader.
 func (p protocol) starve(s *session, length time.Duration) (runner.Sample, error) {
 	admin, err := s.cluster.connectAny()
 	if err != nil {
@@ -52,8 +54,8 @@ func (p protocol) starve(s *session, length time.Duration) (runner.Sample, error
 	return runner.Sample{Value: runner.Quantile(times, 1).Seconds(), P50: runner.Quantile(times, 0.5)}, nil
 }
 
-// throttle stops a process whenever it has used its quota, until ctx ends. Unlike a control group, that needs no privileges.
-// What the process uses beyond its quota is taken from the next periods.
+// throttle stops a process whenever it has used its quota, until ctx ends. Unlike a control group, that needs no
+// privileges. What the process uses beyond its quota is taken from the next periods.
 func throttle(ctx context.Context, process *os.Process) {
 	const checksPerQuota = 5
 	used := func() time.Duration { return processorTime([]int{process.Pid}) }

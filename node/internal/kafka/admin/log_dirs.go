@@ -51,7 +51,8 @@ func (h *Handlers) DescribeLogDirs(c *wire.Call, r *kmsg.DescribeLogDirsRequest,
 		}
 	}
 	isWanted := wantedPartitions(r.Topics)
-	err := c.Reserve(h.Topics.CountPartitions(c.MayDescribeTopic) * (cluster.PartitionCost + min(len(nodes), metadata.MaxReplicationFactor)*replicaCost))
+	partitionCost := cluster.PartitionCost + min(len(nodes), metadata.MaxReplicationFactor)*replicaCost
+	err := c.Reserve(h.Topics.CountPartitions(c.MayDescribeTopic) * partitionCost)
 	var jobs []func()
 	if err == nil {
 		err = h.Topics.Each(c.Ctx, c, func(d topic.Description) {

@@ -193,7 +193,8 @@ func (h *Handlers) namesByID(ctx context.Context, c *wire.Call, wanted []kmsg.De
 	if c.Principal.Role == "" {
 		return nil, c.Forbid(kerr.TopicAuthorizationFailed, "")
 	}
-	s, err := h.Topics.Confirmed(ctx) // an old copy won't do, because a client takes an unknown id for a topic that is gone
+	// An old copy won't do, because a client takes an unknown id for a topic that is gone.
+	s, err := h.Topics.Confirmed(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -264,7 +265,8 @@ func (h *Handlers) CreatePartitions(c *wire.Call, r *kmsg.CreatePartitionsReques
 			case err != nil:
 				return unknownIfInvalid(err)
 			case int(t.Count) <= partitions || t.Count > metadata.MaxPartitions:
-				return errcode.Refuse(kerr.InvalidPartitions, "the topic has %d partitions, and can only grow, up to %d", partitions, metadata.MaxPartitions)
+				return errcode.Refuse(kerr.InvalidPartitions, "the topic has %d partitions, and can only grow, up to %d",
+					partitions, metadata.MaxPartitions)
 			case len(t.Assignment) > 0:
 				return errAssignment
 			}

@@ -15,7 +15,8 @@ import (
 const (
 	// lookupTimeout is how long a request waits for the metadata's majority to say whether a topic exists.
 	lookupTimeout = 2 * time.Second
-	// PartitionCost is the memory that one partition takes in a topic.Description, and in an answer that is made from it.
+	// PartitionCost is the memory that one partition takes in a topic.Description, and in an answer that is made from
+	// it.
 	PartitionCost = 640
 )
 

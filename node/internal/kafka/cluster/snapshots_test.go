@@ -26,7 +26,7 @@ func (m *fakeMajority) snapshots(checkTime func() time.Duration) *Snapshots {
 		confirm: func() (*metadataCopy, error) {
 			m.checks.Add(1)
 			seen := &metadataCopy{State: &metadata.State{}, Index: m.committed.Load()}
-			time.Sleep(checkTime())
+			<-time.After(checkTime())
 			if m.isGone.Load() {
 				return seen, errNoMajority
 			}
@@ -53,7 +53,7 @@ func TestClientSeesItsOwnChangeHoweverSlowTheMajorityIs(t *testing.T) {
 			all.Go(func() {
 				pauses := rand.New(rand.NewPCG(2, i))
 				for range changes {
-					time.Sleep(time.Duration(pauses.Int64N(int64(time.Second))))
+					<-time.After(time.Duration(pauses.Int64N(int64(time.Second))))
 					own := m.committed.Add(1)
 					if s, err := ss.Latest(t.Context()); err != nil || s.IsStale || s.copy.Index < own {
 						t.Errorf("after change %d the client gets %+v: %v", own, s.copy, err)
@@ -74,7 +74,7 @@ func TestOnlyANodeThatIsOutOfTouchAnswersFromAnOldCopy(t *testing.T) {
 		var m fakeMajority
 		m.isGone.Store(true)
 		ss := m.snapshots(func() time.Duration { return checkTimeout })
-		defer time.Sleep(3 * checkTimeout) // the last checks end
+		defer synctest.Sleep(3 * checkTimeout) // the last checks end
 		if _, err := ss.Latest(t.Context()); err == nil {
 			t.Error("a node that hears the leader has answered without it")
 		}

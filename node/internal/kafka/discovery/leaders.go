@@ -73,7 +73,7 @@ func (h *Handlers) partitionsOf(view *cluster.View, l listing) partitionList {
 	key := topic.Key{Topic: l.name, TopicID: hex.EncodeToString(l.record.Id)}
 	for p := range l.snapshot.Partitions(l.record) {
 		key.Partition = p.Partition
-		out := kmsg.MetadataResponseTopicPartition{Partition: int32(p.Partition), LeaderEpoch: records.NoEpoch}
+		out := partitionEntry{Partition: int32(p.Partition), LeaderEpoch: records.NoEpoch}
 		out.Replicas = ids[:0:factor]
 		out.ISR = ids[factor : factor : 2*factor]
 		ids = ids[2*factor:]
@@ -83,9 +83,10 @@ func (h *Handlers) partitionsOf(view *cluster.View, l listing) partitionList {
 	return all
 }
 
-// addReplicas names another broker as the leader if the true one takes no clients, because any node serves any partition.
-// Behind one address, the only broker takes the place of the best replica, and the other replicas keep their ids.
-func addReplicas(out *kmsg.MetadataResponseTopicPartition, v *cluster.View, p *metadata.Partition, factor int, isOffline bool) {
+// addReplicas names another broker as the leader if the true one takes no clients, because any node serves any
+// partition. Behind one address, the only broker takes the place of the best replica, and the other replicas keep their
+// ids.
+func addReplicas(out *partitionEntry, v *cluster.View, p *metadata.Partition, factor int, isOffline bool) {
 	ranked := cluster.AppendListed(make([]uint64, 0, metadata.MaxReplicationFactor), p, factor)
 	replicas := p.Replicas
 	if v.IsShared {
@@ -102,7 +103,8 @@ func addReplicas(out *kmsg.MetadataResponseTopicPartition, v *cluster.View, p *m
 			out.OfflineReplicas = append(out.OfflineReplicas, id)
 		}
 		out.Replicas = append(out.Replicas, id)
-		if isRunning && slices.Contains(p.Isr, node) { // our set keeps dead members to stay at its minimum, but Kafka's doesn't
+		// Our set keeps dead members to stay at its minimum, but Kafka's doesn't.
+		if isRunning && slices.Contains(p.Isr, node) {
 			out.ISR = append(out.ISR, id)
 		}
 	}

@@ -68,8 +68,8 @@ func (h *Handlers) Metadata(c *wire.Call, r *kmsg.MetadataRequest, out *kmsg.Met
 		c.CloseConnection() // the answer has no place for an error, and a part of the list would look like deletions
 		return
 	}
-	// Clients ask as soon as a broker dies, and some don't ask again for seconds. This node often learns of the death only
-	// while it waits for the majority, so the view is taken after that.
+	// Clients ask as soon as a broker dies, and some don't ask again for seconds. This node often learns of the death
+	// only while it waits for the majority, so the view is taken after that.
 	view := h.Brokers.ForListener(c.ListenerIndex())
 	h.addBrokers(c, view, out)
 	for _, l := range listings {

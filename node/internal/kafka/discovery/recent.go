@@ -13,7 +13,10 @@ import (
 // recentLife limits the memory of recentPartitions, and how late a partition is shown as offline.
 const recentLife = time.Second
 
-type partitionList = []kmsg.MetadataResponseTopicPartition
+type (
+	partitionEntry = kmsg.MetadataResponseTopicPartition
+	partitionList  = []partitionEntry
+)
 
 // recentPartitions lets the answers of one second share their lists of partitions, because the clients of a topic tend
 // to ask at the same time. Nobody changes such a list. The zero value is ready.
@@ -36,7 +39,9 @@ type recentList struct {
 	snapshot   cluster.Snapshot
 }
 
-func (r *recentPartitions) get(key recentKey, v *cluster.View, s cluster.Snapshot, build func() partitionList) partitionList {
+func (r *recentPartitions) get(key recentKey, v *cluster.View, s cluster.Snapshot,
+	build func() partitionList,
+) partitionList {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if known := r.lists[key]; known.view == v && known.snapshot.HasSameTopics(s) {
@@ -44,7 +49,7 @@ func (r *recentPartitions) get(key recentKey, v *cluster.View, s cluster.Snapsho
 	}
 	partitions := build()
 	// An outage can end a moment after the change of the metadata that ends it.
-	if slices.ContainsFunc(partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return p.ErrorCode != 0 }) {
+	if slices.ContainsFunc(partitions, func(p partitionEntry) bool { return p.ErrorCode != 0 }) {
 		return partitions
 	}
 	if r.lists == nil {

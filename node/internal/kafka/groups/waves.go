@@ -12,11 +12,12 @@ const (
 	lonelyPause = time.Second
 )
 
-// waves lets the heartbeats of a busy node go on together. A heartbeat by itself costs a round trip to the tracker, one to
-// its group's leader, and one from there to the followers. Those that leave together share all three.
+// waves lets the heartbeats of a busy node go on together. A heartbeat by itself costs a round trip to the tracker, one
+// to its group's leader, and one from there to the followers. Those that leave together share all three.
 //
-// A heartbeat waits only if the last wave has left less than waveInterval ago, so those of a quiet node rarely do. A client
-// that sends one heartbeat after the other would always wait, and always alone. So nobody waits for a while after that.
+// A heartbeat waits only if the last wave has left less than waveInterval ago, so those of a quiet node rarely do. A
+// client that sends one heartbeat after the other would always wait, and always alone. So nobody waits for a while
+// after that.
 //
 // The zero value is ready.
 type waves struct {

@@ -22,7 +22,7 @@ func departures(count int, interval time.Duration) (byTime map[time.Time]int, lo
 			byTime[time.Now()]++
 			longest = max(longest, time.Since(came))
 		})
-		time.Sleep(interval)
+		synctest.Sleep(interval)
 	}
 	all.Wait()
 	return byTime, longest
@@ -51,7 +51,7 @@ func TestClientThatSendsOneHeartbeatAfterTheOtherHardlyWaits(t *testing.T) {
 		began := time.Now()
 		for range 10_000 {
 			w.await()
-			time.Sleep(time.Millisecond)
+			synctest.Sleep(time.Millisecond)
 		}
 		if took := time.Since(began); took > 11*time.Second {
 			t.Errorf("heartbeats that need 10 s take %v", took)

@@ -16,15 +16,16 @@ import (
 // It is enough for maxSessions members with names of the usual length.
 const maxCachedBytes = 16 << 20
 
-// stateCache keeps the states of groups decoded between their turns. Decoding and encoding a group of 1,000 members takes
-// ten times as long as all the rest of a heartbeat.
+// stateCache keeps the states of groups decoded between their turns. Decoding and encoding a group of 1,000 members
+// takes ten times as long as all the rest of a heartbeat.
 //
 // An entry counts only for the very bytes that it was made from. So nothing has to invalidate it when a turn fails, an
 // entry of the log is dropped, or another node leads for a while: the next turn gets other bytes, and decodes them.
 //
 // The zero value is ready.
 type stateCache struct {
-	// mu guards the rest, because the partitions of the kind run concurrently. A turn takes its entry out while it uses it.
+	// mu guards the rest, because the partitions of the kind run concurrently. A turn takes its entry out while it uses
+	// it.
 	mu    sync.Mutex
 	byKey map[string]*list.Element
 	// byUse has the *cachedState values, and the one that was used last is at the front.
@@ -83,7 +84,8 @@ func (c *stateCache) take(key string, stored []byte) (*cachedState, error) {
 	state := c.remove(key)
 	c.mu.Unlock()
 	if state != nil && bytes.Equal(state.stored, stored) {
-		state.stored = stored // the next turn probably gets this slice too, and comparing a slice with itself takes no time
+		// The next turn probably gets this slice too, and comparing a slice with itself takes no time.
+		state.stored = stored
 		return state, nil
 	}
 	decoded := &groupspb.Group{}

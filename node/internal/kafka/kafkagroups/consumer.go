@@ -225,8 +225,8 @@ func (g group) heartbeatAnswer(m *groupspb.Member) *groupspb.Answer {
 	return g.answerAssigning(m, g.assignedTo(m), g.awaitsTargets(m) || !IsConsumerGroup(g.Group))
 }
 
-func (g group) answerAssigning(m *groupspb.Member, assigned []*groupspb.TopicPartitions, hurries bool) *groupspb.Answer {
-	a := &groupspb.Answer{Generation: m.Epoch, Assigned: assigned, IntervalMs: calmIntervalMs}
+func (g group) answerAssigning(m *groupspb.Member, all []*groupspb.TopicPartitions, hurries bool) *groupspb.Answer {
+	a := &groupspb.Answer{Generation: m.Epoch, Assigned: all, IntervalMs: calmIntervalMs}
 	a.Subscription = proto.CloneOf(g.subscription(m.Subscription))
 	if hurries {
 		a.IntervalMs = hurriedIntervalMs

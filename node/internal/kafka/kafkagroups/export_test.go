@@ -11,8 +11,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
-// CheckedKinds is Kinds with a handler that fails the test if the cache or an index has made a difference. Its client then
-// gets UNKNOWN_SERVER_ERROR, so that a world stops at that point.
+// CheckedKinds is Kinds with a handler that fails the test if the cache or an index has made a difference. Its client
+// then gets UNKNOWN_SERVER_ERROR, so that a world stops at that point.
 func CheckedKinds(test testing.TB) []ringactor.Kind {
 	cache := new(stateCache)
 	fail := func(format string, args ...any) ([]byte, proto.Message, error) {
@@ -38,7 +38,7 @@ func CheckedKinds(test testing.TB) []ringactor.Kind {
 			plain := group{Group: decode(stored), turn: t}
 			want, _ := plain.dispatch(original)
 			if !proto.Equal(answer, want) || !proto.Equal(plain.Group, cached.decoded) {
-				return fail("a calm turn answers %v with %v, want %v and the state %v", message, answer, want, plain.Group)
+				return fail("a calm turn answers %v with %v, want %v and %v", message, answer, want, plain.Group)
 			}
 		}
 		return next, answer, nil

@@ -174,8 +174,8 @@ func (g group) readOffsets(r *groupspb.ReadOffsets) *groupspb.Answer {
 			a.Topics = append(a.Topics, last)
 		}
 		last.Offsets = append(last.Offsets, &groupspb.Offset{
-			Partition: partition, Offset: stored.Offset, Metadata: stored.Metadata, Epoch: stored.Epoch, Order: stored.Order,
-			CommittedMs: stored.CommittedMs,
+			Partition: partition, Offset: stored.Offset, Metadata: stored.Metadata, Epoch: stored.Epoch,
+			Order: stored.Order, CommittedMs: stored.CommittedMs,
 		})
 	}
 	return a
