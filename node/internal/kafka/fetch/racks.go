@@ -34,9 +34,13 @@ func (f *fetchRequest) redirect(rack string) {
 
 // sendTo names a broker only for an offset within the log. A client doesn't believe OFFSET_OUT_OF_RANGE from a
 // follower, and asks the leader. If that sent it back to the follower, it would never reset its position.
+// A leader that is too busy to say where the log ends is spared the records too.
 func (f *fetchRequest) sendTo(ctx context.Context, s *slot, broker int32) {
 	start, end, err := f.Logs.Bounds(ctx, s.key.Topic, s.key.Partition)
-	if err == nil && start.TopicID == s.key.TopicID && start.Offset <= s.offset && s.offset <= end.Offset {
+	switch {
+	case err != nil && ctx.Err() != nil:
+		s.answer.PreferredReadReplica = broker
+	case err == nil && start.TopicID == s.key.TopicID && start.Offset <= s.offset && s.offset <= end.Offset:
 		s.setBounds(start.Offset, end.Offset)
 		s.answer.PreferredReadReplica = broker
 	}
