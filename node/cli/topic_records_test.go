@@ -14,6 +14,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/messages/ledger"
 	"github.com/hupe1980/rivven-cluster/node/cli"
+	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/fortests/shoptest"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
@@ -106,6 +107,15 @@ func testWriteCommand(u recordsUser) {
 	}
 	u.run("write lines", lines.String(), 0)
 	u.prints("read lines --from oldest --values", lines.String())
+
+	// These fill requests by their number, and have every field.
+	u.run("create many --partitions 2 --replication-factor 1", "", 0)
+	lines.Reset()
+	for i := range 2*client.MaxRecords + 1 {
+		fmt.Fprintln(&lines, i)
+	}
+	u.run("write many --key k --header a=b --partition 1", lines.String(), 0)
+	u.prints("read many --from oldest --values", lines.String())
 
 	u.run("create copy --replication-factor 1", "", 0)
 	exported, _ := u.run("read orders --from oldest --limit 5 -o json", "", 0)

@@ -9,7 +9,7 @@ import (
 // The limits of the operations on records.
 const (
 	// MaxRecords is the most records in a page or in a write.
-	MaxRecords = 500
+	MaxRecords = 5000
 	// MaxRecordWait is the longest that a read waits for new records.
 	MaxRecordWait = 5 * time.Second
 	// RecordPreviewBytes is where a read cuts a key, a value, and a record's headers together, unless it asks for whole
@@ -39,8 +39,8 @@ type RecordQuery struct {
 	Cursor string `json:"cursor,omitempty"`
 
 	Search *RecordSearch `json:"search,omitempty"`
-	Limit  int           `json:"limit,omitempty" jsonschema:"minimum=0,maximum=500"` // default 50
-	Whole  bool          `json:"whole,omitempty"`                                    // cut nothing
+	Limit  int           `json:"limit,omitempty" jsonschema:"minimum=0,maximum=5000"` // default 50
+	Whole  bool          `json:"whole,omitempty"`                                     // cut nothing
 	// WaitMs makes a forward read follow the log. Once it has reached the end, it waits so long for new records.
 	// Without it, a read ends where the log ended at its first page.
 	WaitMs int `json:"wait_ms,omitempty" jsonschema:"minimum=0,maximum=5000"`
@@ -170,7 +170,7 @@ type Record struct {
 	Cut bool `json:"cut,omitempty"`
 }
 
-// RecordWrite has up to 500 records, with up to 1 MiB in all.
+// RecordWrite has up to 5,000 records, with up to 1 MiB in all.
 type RecordWrite struct {
 	Records []NewRecord `json:"records"`
 }

@@ -18,25 +18,18 @@ type recordPrinter struct {
 }
 
 func (p *recordPrinter) printAll(records []client.Record) error {
+	if !p.onlyValues {
+		return command.PrintLines(p.Program, records, p.lineOf)
+	}
+	var values []byte
 	for i := range records {
-		if err := p.printOne(&records[i]); err != nil {
-			return err
+		if r := &records[i]; r.Tombstone || !isCommitted(r.Transaction) {
+			p.leftOut++
+		} else {
+			values = append(append(values, r.ValueBytes()...), '\n')
 		}
 	}
-	return nil
-}
-
-func (p *recordPrinter) printOne(r *client.Record) error {
-	switch {
-	case p.Output == command.FormatJSON:
-		return p.PrintLine(r, "")
-	case !p.onlyValues:
-		return p.PrintLine(r, p.lineOf(r))
-	case r.Tombstone || !isCommitted(r.Transaction):
-		p.leftOut++
-		return nil
-	}
-	return p.PrintData(append(r.ValueBytes(), '\n'))
+	return p.PrintData(values)
 }
 
 func isCommitted(fate client.RecordFate) bool { return fate == "" || fate == client.FateCommitted }
@@ -45,14 +38,18 @@ func isCommitted(fate client.RecordFate) bool { return fate == "" || fate == cli
 func (p *recordPrinter) lineOf(r *client.Record) string {
 	var line strings.Builder
 	fmt.Fprintf(&line, "%s  %d/%d", r.Time.Format("2006-01-02T15:04:05.000Z07:00"), r.Partition, r.Offset)
-	mark := func(applies bool, text string) {
-		if applies {
-			line.WriteString(" " + command.Cell{Text: "[" + text + "]", Color: command.Yellow}.Paint(p.Color))
-		}
+	mark := func(text string) {
+		line.WriteString(" " + command.Cell{Text: "[" + text + "]", Color: command.Yellow}.Paint(p.Color))
 	}
-	mark(r.Tombstone, "tombstone")
-	mark(!isCommitted(r.Transaction), string(r.Transaction)+" transaction")
-	mark(r.Cut, "cut, value of "+plural.Bytes(int64(r.ValueSize)))
+	if r.Tombstone {
+		mark("tombstone")
+	}
+	if !isCommitted(r.Transaction) {
+		mark(string(r.Transaction) + " transaction")
+	}
+	if r.Cut {
+		mark("cut, value of " + plural.Bytes(int64(r.ValueSize)))
+	}
 	fmt.Fprintf(&line, "  %s  %s", shownBytes(r.KeyBytes()), shownBytes(r.ValueBytes()))
 	for _, h := range r.Headers {
 		fmt.Fprintf(&line, "\n    %s: %s", shownBytes(h.KeyBytes()), shownBytes(h.ValueBytes()))

@@ -18,12 +18,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 )
 
-const (
-	// maxRecordBytes is the most that one append takes, and maxInputLine fits that as JSON.
-	maxRecordBytes, maxInputLine = 1 << 20, 7 << 20
-	// A request takes no further record beyond these limits, which leave room below those of the node.
-	batchBytes, batchHeaders = 512 << 10, 500
-)
+// maxRecordBytes is the most that one append takes, and maxInputLine fits that as JSON.
+const maxRecordBytes, maxInputLine = 1 << 20, 7 << 20
 
 const writeHelp = `Append records to a log, and print where each is stored. With VALUE or
 --tombstone, that is one record. Otherwise each line of the standard input is
@@ -74,9 +70,9 @@ func (a topicCommands) write(o *command.Connection) *cobra.Command {
 		}
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		inputs := make(chan recordInput, inputQueue)
-		go w.readInput(ctx, c.InOrStdin(), inputs)
-		return writer.sendAll(ctx, inputs)
+		batches := newBatchQueue()
+		go w.readInput(ctx, c.InOrStdin(), batches)
+		return writer.sendAll(ctx, batches)
 	})
 	return c
 }
@@ -112,26 +108,10 @@ func (w *writeOptions) record(key, value []byte) client.NewRecord {
 	return r
 }
 
-// recordInput is a record from the standard input, or the reason why there are no further ones.
-type recordInput struct {
-	record client.NewRecord
-	err    error
-}
-
-// inputQueue lets lines pile up during a request, and is short because each may have a megabyte.
-const inputQueue = 256
-
 // readInput runs in a goroutine of its own, so that a line is sent without waiting for the next, and Ctrl-C is heard.
-func (w *writeOptions) readInput(ctx context.Context, in io.Reader, out chan<- recordInput) {
+func (w *writeOptions) readInput(ctx context.Context, in io.Reader, out batchQueue) {
 	defer close(out)
-	pass := func(r client.NewRecord, err error) bool {
-		select {
-		case out <- recordInput{r, err}:
-			return err == nil
-		case <-ctx.Done():
-			return false
-		}
-	}
+	pass := func(r client.NewRecord, err error) bool { return out.add(ctx, r, err) && err == nil }
 	if w.whole {
 		value, err := io.ReadAll(io.LimitReader(in, maxRecordBytes+1)) // the node refuses a value that this has cut
 		pass(w.record(nil, value), err)
@@ -187,57 +167,26 @@ type recordWriter struct {
 	// keyless is the partition that the node has picked for the first record without a key.
 	keyless *uint32
 	written int
-
-	// batch waits to be sent. It has so many bytes and headers.
-	batch          []client.NewRecord
-	bytes, headers int
 }
 
-// sendAll sends a batch when it is full, or when no further record is waiting.
-func (w *recordWriter) sendAll(ctx context.Context, inputs <-chan recordInput) (err error) {
+// sendAll sends whatever has been read during the request before.
+func (w *recordWriter) sendAll(ctx context.Context, batches batchQueue) (err error) {
 	for isOpen := true; isOpen && err == nil; {
-		var in recordInput
+		var batch recordBatch
 		select {
-		case in, isOpen = <-inputs:
+		case batch, isOpen = <-batches:
 		case <-ctx.Done():
-			in.err = ctx.Err()
+			batch.err = ctx.Err()
 		}
-		if isOpen && in.err == nil {
-			err = w.add(ctx, in.record)
+		if len(batch.records) > 0 {
+			err = w.send(ctx, batch.records)
 		}
-		if err == nil && (len(inputs) == 0 || in.err != nil) {
-			err = cmp.Or(w.flush(ctx), in.err)
-		}
+		err = cmp.Or(err, batch.err)
 	}
 	if err != nil && w.written > 0 {
 		return fmt.Errorf("%w\n%s had been stored before", err, plural.Of(w.written, "record"))
 	}
 	return err
-}
-
-func (w *recordWriter) add(ctx context.Context, r client.NewRecord) (err error) {
-	size := len(r.KeyBytes()) + len(r.ValueBytes())
-	for _, h := range r.Headers {
-		size += len(h.KeyBytes()) + len(h.ValueBytes())
-	}
-	if len(w.batch) == client.MaxRecords || w.bytes+size > batchBytes || w.headers+len(r.Headers) > batchHeaders {
-		err = w.flush(ctx)
-	}
-	w.batch = append(w.batch, r)
-	w.bytes += size
-	w.headers += len(r.Headers)
-	return err
-}
-
-func (w *recordWriter) flush(ctx context.Context) error {
-	batch := w.batch
-	w.batch = nil
-	w.bytes = 0
-	w.headers = 0
-	if len(batch) == 0 {
-		return nil
-	}
-	return w.send(ctx, batch)
 }
 
 func (w *recordWriter) send(ctx context.Context, records []client.NewRecord) error {
@@ -255,10 +204,7 @@ func (w *recordWriter) send(ctx context.Context, records []client.NewRecord) err
 	if i := slices.IndexFunc(records, isKeyless); i >= 0 && i < len(stored.Records) {
 		w.keyless = &stored.Records[i].Partition
 	}
-	for _, at := range stored.Records {
-		if err := w.PrintLine(at, fmt.Sprintf("stored in partition %d at offset %d", at.Partition, at.Offset)); err != nil {
-			return err
-		}
-	}
-	return nil
+	return command.PrintLines(w.Program, stored.Records, func(at *client.RecordPlace) string {
+		return fmt.Sprintf("stored in partition %d at offset %d", at.Partition, at.Offset)
+	})
 }

@@ -21,20 +21,19 @@ func escapeLines(text string) string { return escape(text, "\n\t") }
 
 func escape(text, keep string) string {
 	var b strings.Builder
-	b.Grow(len(text))
-	for text != "" {
-		r, size := utf8.DecodeRuneInString(text)
+	done := 0
+	for i, r := range text {
 		switch {
-		case r == utf8.RuneError && size == 1:
-			fmt.Fprintf(&b, `\x%02x`, text[0])
+		case ' ' <= r && r <= '~':
+		case r == utf8.RuneError && !strings.HasPrefix(text[i:], string(utf8.RuneError)):
+			fmt.Fprintf(&b, `%s\x%02x`, text[done:i], text[i])
+			done = i + 1
 		case controls(r) && !strings.ContainsRune(keep, r):
-			fmt.Fprintf(&b, `\u%04x`, r)
-		default:
-			b.WriteString(text[:size])
+			fmt.Fprintf(&b, `%s\u%04x`, text[done:i], r)
+			done = i + utf8.RuneLen(r)
 		}
-		text = text[size:]
 	}
-	return b.String()
+	return b.String() + text[done:]
 }
 
 func controls(r rune) bool {

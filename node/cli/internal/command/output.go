@@ -51,17 +51,36 @@ func (a *Program) PrintLine(value any, text string) error {
 	return a.print(value, "", func(b *bytes.Buffer) { b.WriteString(strings.TrimSuffix(text, "\n") + "\n") })
 }
 
+// PrintLines writes many values as PrintLine does, but at once. It calls text only if the output isn't JSON.
+func PrintLines[T any](a *Program, values []T, text func(*T) string) error {
+	var b bytes.Buffer
+	for i := range values {
+		if a.Output != FormatJSON {
+			b.WriteString(text(&values[i]))
+			b.WriteByte('\n')
+		} else if err := encode(&b, &values[i], ""); err != nil {
+			return err
+		}
+	}
+	return a.write(b.String())
+}
+
+func encode(b *bytes.Buffer, value any, indent string) error {
+	e := json.NewEncoder(b)
+	e.SetEscapeHTML(false)
+	e.SetIndent("", indent)
+	if err := e.Encode(value); err != nil {
+		return fmt.Errorf("encode the output: %w", err)
+	}
+	return nil
+}
+
 func (a *Program) print(value any, indent string, text func(*bytes.Buffer)) error {
 	var b bytes.Buffer
-	if a.Output == FormatJSON {
-		e := json.NewEncoder(&b)
-		e.SetEscapeHTML(false)
-		e.SetIndent("", indent)
-		if err := e.Encode(value); err != nil {
-			return fmt.Errorf("encode the output: %w", err)
-		}
-	} else {
+	if a.Output != FormatJSON {
 		text(&b)
+	} else if err := encode(&b, value, indent); err != nil {
+		return err
 	}
 	return a.write(b.String())
 }

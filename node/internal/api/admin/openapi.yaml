@@ -5915,7 +5915,7 @@ components:
         partition: {type: integer, minimum: 0, description: '`partition` limits the read to one partition.'}
         cursor: {type: string, description: '`cursor` is the field next, newer or replay of an earlier page. It replaces `from`, `offset`, `time` and `partition`.'}
         search: {$ref: '#/components/schemas/RecordSearch'}
-        limit: {type: integer, maximum: 500, minimum: 0, description: Default 50.}
+        limit: {type: integer, maximum: 5000, minimum: 0, description: Default 50.}
         whole: {type: boolean, description: Cut nothing.}
         wait_ms: {type: integer, maximum: 5000, minimum: 0, description: '`wait_ms` makes a forward read follow the log. Once it has reached the end, it waits so long for new records. Without it, a read ends where the log ended at its first page.'}
         stop_at_open: {type: boolean, description: '`stop_at_open` makes a forward read stop in each partition before the first record whose transaction is open or lost. A read that follows the log goes on from there once that transaction is decided.'}
@@ -5944,7 +5944,7 @@ components:
       additionalProperties: false
       type: object
       required: [records]
-      description: RecordWrite has up to 500 records, with up to 1 MiB in all.
+      description: RecordWrite has up to 5,000 records, with up to 1 MiB in all.
     RecordsWritten:
       properties:
         records:

@@ -23,6 +23,15 @@ import (
 // maxRecordsBody fits 1 MiB of records, even if JSON escapes every byte of them.
 const maxRecordsBody = 7 << 20
 
+// decodedRecordBytes is about the memory that a record takes during a write, besides its bytes.
+const decodedRecordBytes = 256
+
+// recordWrite is the body of a write.
+type recordWrite struct{ client.RecordWrite }
+
+// MaxValues is enough for all fields of the most records, and for as many headers.
+func (recordWrite) MaxValues() int { return 1 << 15 }
+
 // logsOf is a variable so that this package's tests can make a partition fail.
 var logsOf = records.LogsOf
 
@@ -162,19 +171,29 @@ func (s recordHandlers) getRecord(w http.ResponseWriter, r *http.Request) error 
 	return s.answerWithRecords(w, r, record)
 }
 
-// answerWithRecords counts an answer like the body of a request while it is sent. Otherwise each slow client could hold
-// megabytes.
+// hold counts memory like the body of a request, until it is released.
+func (s recordHandlers) hold(r *http.Request, bytes int) (release func(), _ error) {
+	counted := bytes - freeBodyBytes
+	switch {
+	case counted <= 0:
+		return func() {}, nil
+	case !s.bodies.add(teamOf(r).Name, counted):
+		return nil, errNoRoom
+	}
+	return func() { s.bodies.add(teamOf(r).Name, -counted) }, nil
+}
+
+// answerWithRecords counts an answer while it is sent. Otherwise each slow client could hold megabytes.
 func (s recordHandlers) answerWithRecords(w http.ResponseWriter, r *http.Request, answer any) error {
 	body, err := json.Marshal(answer)
 	if err != nil {
 		return fmt.Errorf("encoding the answer: %w", err)
 	}
-	if counted := len(body) - freeBodyBytes; counted > 0 {
-		if !s.bodies.add(teamOf(r).Name, counted) {
-			return errNoRoom
-		}
-		defer s.bodies.add(teamOf(r).Name, -counted)
+	release, err := s.hold(r, len(body))
+	if err != nil {
+		return err
 	}
+	defer release()
 	setJSONHeaders(w.Header())
 	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 	w.WriteHeader(http.StatusOK)
@@ -183,10 +202,15 @@ func (s recordHandlers) answerWithRecords(w http.ResponseWriter, r *http.Request
 }
 
 func (s recordHandlers) writeRecords(w http.ResponseWriter, r *http.Request, _ func(*client.RecordWrite) error) (*client.RecordsWritten, error) {
-	var in client.RecordWrite
+	var in recordWrite
 	if err := decodeUpTo(w, r, maxRecordsBody, &in); err != nil {
 		return nil, err
 	}
+	release, err := s.hold(r, len(in.Records)*decodedRecordBytes)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	t, err := s.topicIn(r)
 	if err != nil {
 		return nil, err

@@ -291,7 +291,7 @@ func exchangeWithRecords(t *testing.T, judge func(operation, base string, r requ
 	}
 	for _, bad := range []string{
 		`{"from":"middle"}`, `{"from":"oldest","offset":0,"partition":0}`, `{"offset":0}`, `{"offset":9,"partition":0}`,
-		`{"limit":501}`, `{"limit":-1}`, `{"from":"end","wait_ms":5001}`, `{"wait_ms":1}`, `{"cursor":"AAAA"}`, `{"search":{}}`,
+		`{"limit":5001}`, `{"limit":-1}`, `{"from":"end","wait_ms":5001}`, `{"wait_ms":1}`, `{"cursor":"AAAA"}`, `{"search":{}}`,
 		`{"search":{"text":"a","in":"all"}}`, `{"search":{"text":"` + strings.Repeat("a", 1025) + `"}}`,
 	} {
 		ask(read, "orders", bad, 400, client.CodeInvalid)

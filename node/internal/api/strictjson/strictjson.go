@@ -5,6 +5,7 @@ package strictjson
 import (
 	"bytes"
 	"encoding/json"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"slices"
@@ -21,11 +22,14 @@ import (
 const maxValues = 4096
 
 // ErrTooManyValues is the error for a text that is refused before it is decoded.
-var ErrTooManyValues = fmt.Errorf("has more than %d values: send fewer at once", maxValues)
+var ErrTooManyValues = errors.New("send fewer at once")
 
 // NumberList marks a type whose only list is one of numbers. The size of the text bounds its memory, so it
 // may have any number of values.
 type NumberList interface{ ListsOnlyNumbers() }
+
+// LongList is a type whose valid texts may have more values than others.
+type LongList interface{ MaxValues() int }
 
 // Decode refuses too many values, invalid UTF-8, unknown and repeated fields, and halves of
 // surrogate pairs. Its errors begin with what, such as "body". out must have no maps.
@@ -37,13 +41,17 @@ func Decode(what string, b []byte, out any) error {
 	if !utf8.Valid(b) {
 		return fmt.Errorf("%s is not UTF-8: give bytes as base64, in value_base64", what)
 	}
-	if _, exempt := out.(NumberList); !exempt && hasTooManyValues(b) {
-		return fmt.Errorf("%s %w", what, ErrTooManyValues)
+	most := maxValues
+	if long, ok := out.(LongList); ok {
+		most = long.MaxValues()
 	}
-	if !json.Valid(b) {
-		return syntaxError(what, b)
+	if _, exempt := out.(NumberList); !exempt && hasMoreValues(b, most) {
+		return fmt.Errorf("%s has more than %d values: %w", what, most, ErrTooManyValues)
 	}
 	if err := decode(b, out); err != nil {
+		if !json.Valid(b) {
+			return syntaxError(what, b)
+		}
 		if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field != "" {
 			return fmt.Errorf("%s: the field %s can't be %.60s", what, wrong.Field, withArticle(wrong.Value))
 		}
@@ -52,13 +60,13 @@ func Decode(what string, b []byte, out any) error {
 	return checkLossless(what, b)
 }
 
-// hasTooManyValues counts the commas outside strings.
-func hasTooManyValues(b []byte) bool {
-	if bytes.Count(b, []byte(",")) < maxValues {
+// hasMoreValues counts the commas outside strings.
+func hasMoreValues(b []byte, most int) bool {
+	if bytes.Count(b, []byte(",")) < most {
 		return false
 	}
 	commas, inString := 0, false
-	for i := 0; i < len(b) && commas < maxValues; i++ {
+	for i := 0; i < len(b) && commas < most; i++ {
 		switch {
 		case b[i] == '"':
 			inString = !inString
@@ -68,7 +76,7 @@ func hasTooManyValues(b []byte) bool {
 			commas++
 		}
 	}
-	return commas == maxValues
+	return commas == most
 }
 
 // withArticle completes the JSON package's description of a value, such as "number -1".
@@ -92,12 +100,10 @@ func syntaxError(what string, b []byte) error {
 }
 
 func decode(b []byte, out any) error {
-	if own, ok := out.(json.Unmarshaler); ok {
+	if own, ok := out.(json.Unmarshaler); ok && json.Valid(b) {
 		return own.UnmarshalJSON(b) // it is strict itself, and the decoder would parse the text twice
 	}
-	d := json.NewDecoder(bytes.NewReader(b))
-	d.DisallowUnknownFields()
-	return d.Decode(out)
+	return jsonv2.Unmarshal(b, out, json.DefaultOptionsV1(), jsonv2.RejectUnknownMembers(true))
 }
 
 // checkLossless refuses valid JSON with a field that occurs twice in an object, or with half of a

@@ -34,7 +34,7 @@ type match struct {
 type merge struct {
 	cursor  *cursor
 	limit   int
-	matches []match
+	matches []*match
 	weight  int
 	// cutoff is the rank from which on a match would find no room.
 	cutoff int64
@@ -46,7 +46,7 @@ func newMerge(c *cursor, limit int) *merge {
 
 // add takes the next match of a partition whose position has just passed it. It reports false if that partition has
 // got it back, and must not be read further.
-func (m *merge) add(found match) bool {
+func (m *merge) add(found *match) bool {
 	if found.rank >= m.cutoff {
 		m.giveBack(found)
 		return false
@@ -71,7 +71,7 @@ func (m *merge) dropLast() (rank int64) {
 	return last.rank
 }
 
-func (m *merge) giveBack(found match) {
+func (m *merge) giveBack(found *match) {
 	found.part.rank = found.rank
 	found.part.epoch = found.epoch
 	found.part.waitsFor = noObstacle

@@ -135,9 +135,9 @@ func (s *scan) look(in *page, e *topiclog.Event) bool {
 	return s.filter.keeps(e, in.isTombstone(e))
 }
 
-func (s *scan) matchOf(p *part, in *page, e *topiclog.Event) match {
+func (s *scan) matchOf(p *part, in *page, e *topiclog.Event) *match {
 	record, weight := in.show(e, s.isWhole)
-	return match{record: record, weight: weight, part: p, epoch: e.Next.Epoch}
+	return &match{record: record, weight: weight, part: p, epoch: e.Next.Epoch}
 }
 
 // pass moves a part's rank on to that of a record. The rank never falls, even if a new leader's clock was behind.
@@ -218,7 +218,7 @@ type window struct {
 	// isOverfull means that older matches were dropped for lack of room, and that from has moved past them.
 	isOverfull bool
 	// matches are in the order of their offsets.
-	matches []match
+	matches []*match
 	weight  int
 	bytes   int
 	// oldest is the time of the oldest event that the window has passed for good, or zero.
@@ -305,7 +305,7 @@ func (s *scan) addPage(w *window, p *part, in *page) {
 	}
 	dropped := 0
 	for left := len(w.matches); left > s.merge.limit || left > 1 && w.weight > maxPageWeight; left-- {
-		last := &w.matches[dropped]
+		last := w.matches[dropped]
 		w.weight -= last.weight
 		w.from = last.record.Offset + 1
 		w.oldest = last.record.Time
