@@ -293,7 +293,7 @@ func (a program) printNewCluster(f *recovery.NewCluster, t recovery.Target, warn
 			b.WriteString("keep those files on every node: tracked topics are offline until all nodes have joined and reported their copies, see \"status\"\n")
 		}
 		if len(f.TrackedTopics)+len(f.Logs) > 0 {
-			b.WriteString("logs keep all their events until you set log.max_age and log.max_bytes again, see \"topics describe\"\n")
+			b.WriteString("logs keep all their events until you run \"topics resume-retention\"\n")
 		}
 		if len(f.Missing) > 0 {
 			b.WriteString("missing partitions don't answer until they are repaired: once the cluster runs, see \"repair plan\"\n")
