@@ -31,7 +31,7 @@ type programs struct {
 	app  string // "" for a release without kinds
 }
 
-func thisVersion(t *testing.T) programs {
+func thisVersion(t testing.TB) programs {
 	t.Helper()
 	return programs{node: mustProgram(t), app: mustBuild(t, appFolder)}
 }
@@ -56,7 +56,7 @@ type appCluster struct {
 	lacksAppData bool // after a restore, until the nodes with the data of tracked topics have joined
 }
 
-func newAppCluster(t *testing.T, count int) *appCluster {
+func newAppCluster(t testing.TB, count int) *appCluster {
 	t.Helper()
 	c := &appCluster{cluster: newCluster(t, count), programs: thisVersion(t), replicas: min(count, 3), ports: freeport.Ports(t, count)}
 	c.api = c.clientOf(c.members...)

@@ -25,7 +25,7 @@ import (
 var backfillMegabytes = flag.Int64("e2e.backfill", 2000, "the size of the partition in TestSeekReadsLittle, in MB")
 
 // newStockKafka prepares nodes of rivven-node, and names the first to Kafka's clients.
-func newStockKafka(t *testing.T, count int) recordedKafka {
+func newStockKafka(t testing.TB, count int) recordedKafka {
 	c, ports := newAppCluster(t, count), freeport.Ports(t, count)
 	c.programs.app = ""
 	for i, m := range c.members {
