@@ -3,13 +3,13 @@ package config
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/hupe1980/rivven-cluster/internal/text/lazyregexp"
 	"github.com/hupe1980/rivven-cluster/internal/web/loopback"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/ring"
@@ -21,8 +21,8 @@ const (
 )
 
 var (
-	clusterNamePattern = regexp.MustCompile(`^[a-z0-9._-]{1,63}$`)
-	nodeNamePattern    = regexp.MustCompile(`^[A-Za-z0-9._-]{1,253}$`)
+	clusterNamePattern = lazyregexp.New(`^[a-z0-9._-]{1,63}$`)
+	nodeNamePattern    = lazyregexp.New(`^[A-Za-z0-9._-]{1,253}$`)
 )
 
 // Validate checks a Config whose defaults are set, and returns every fault at once as an *Error. It reads the hosts file, but neither
@@ -86,13 +86,13 @@ func (c Config) checkIdentity(k *checker) {
 	if c.ID == 0 {
 		k.fault("node_id", "is required: give every node its own number, starting at 1")
 	}
-	if !clusterNamePattern.MatchString(c.Name) {
+	if !clusterNamePattern().MatchString(c.Name) {
 		k.fault("name", "%s is not 1 to 63 of a-z, 0-9, '.', '_', '-'", shortQuote(c.Name))
 	}
 	switch {
 	case c.NodeName == "":
 		k.fault("node_name", "is empty and the host has no name: give one")
-	case !nodeNamePattern.MatchString(c.NodeName):
+	case !nodeNamePattern().MatchString(c.NodeName):
 		k.fault("node_name", "%s is not 1 to 253 of letters, digits, '.', '_', '-'", shortQuote(c.NodeName))
 	}
 	if c.DataDir == "" && c.ID != 0 {

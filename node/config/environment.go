@@ -5,18 +5,20 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/hupe1980/rivven-cluster/internal/text/lazyregexp"
 )
 
 const envPrefix = "RIVVEN_"
 
-var variableName = regexp.MustCompile(`^[A-Z0-9_]{1,64}$`)
+var variableName = lazyregexp.New(`^[A-Z0-9_]{1,64}$`)
 
 // foreignVariable matches "name=value" of the commands that ask a node, of this project's tests, and
 // of what Kubernetes defines for each service whose name begins with "rivven".
 var foreignVariable = regexp.MustCompile(`^RIVVEN_(SERVER|TOKEN|TOKEN_FILE|CA_FILE|LOCK_(NAME|TOKEN|LEASE)|REQUIRE_PROGRAMS|LONG_TESTS|E2E_\w+)=` +
 	`|^\w+_(SERVICE_HOST=|SERVICE_PORT\w*=|PORT_\d+_(TCP|UDP|SCTP)\w*=|PORT=(tcp|udp|sctp)://)`)
 
-var peersVariable = regexp.MustCompile(`^\w{1,64}_(PEERS?|SEEDS|JOIN|INITIAL_CLUSTER)$`)
+var peersVariable = lazyregexp.New(`^\w{1,64}_(PEERS?|SEEDS|JOIN|INITIAL_CLUSTER)$`)
 
 // envName returns the variable that overrides a key: RIVVEN_RAFT_PEERS for raft.peers.
 func envName(key string) string {
@@ -58,10 +60,10 @@ func (p *parser) unknownVariable(name, value string, known []string) {
 	near := closest(upper, known)
 	alone := len(p.cfg.Peers)+len(p.cfg.Gossip.KnownPeers) == 0
 	switch {
-	case near != "" && near != envName("logs.dir") && editDistance(name, near) <= 2 && variableName.MatchString(name):
+	case near != "" && near != envName("logs.dir") && editDistance(name, near) <= 2 && variableName().MatchString(name):
 		p.envFault("", name, "unknown variable; did you mean %s?", near)
 	case value == "":
-	case alone && peersVariable.MatchString(upper):
+	case alone && peersVariable().MatchString(upper):
 		p.envFault("", name, "unknown variable, and without peers the node would form a cluster of its own; did you mean %s?", envName("raft.peers"))
 	default:
 		warning := fmt.Sprintf("variable %s is no setting and has no effect", shortQuote(name))

@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/hupe1980/rivven-cluster/internal/text/lazyregexp"
 )
 
 // Destination is where backups go: a directory, or
@@ -36,9 +38,9 @@ const (
 )
 
 var (
-	bucketName = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$`)
+	bucketName = lazyregexp.New(`^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$`)
 	prefixPart = regexp.MustCompile(`^[A-Za-z0-9_=-][A-Za-z0-9._=-]*$`)
-	regionName = regexp.MustCompile(`^[A-Za-z0-9_-]{0,64}$`)
+	regionName = lazyregexp.New(`^[A-Za-z0-9_-]{0,64}$`)
 
 	errCredentials = errors.New("it contains credentials: put them in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or in ~/.aws/credentials")
 )
@@ -63,7 +65,7 @@ func Parse(text string) (Destination, error) {
 	if err != nil || u.Scheme != "s3" || u.Opaque != "" || strings.Contains(text, "#") {
 		return Destination{}, errors.New("want s3://BUCKET/PREFIX, or the path of a directory")
 	}
-	if !bucketName.MatchString(u.Host) {
+	if !bucketName().MatchString(u.Host) {
 		return Destination{}, errors.New("the name of a bucket has 3 to 63 of a-z, 0-9, '.' and '-'; a server is given as ?endpoint=https://HOST")
 	}
 	d := Destination{Bucket: u.Host}
@@ -92,7 +94,7 @@ func (d *Destination) setOptions(query string) error {
 			if d.Endpoint, err = ParseEndpoint(value); err != nil {
 				return err
 			}
-		case name == "region" && regionName.MatchString(value):
+		case name == "region" && regionName().MatchString(value):
 			d.Region = value
 		case name == "credentials" && value == "instance":
 			d.Instance = true

@@ -5,9 +5,10 @@ import (
 	"fmt"
 	"math"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
+
+	"github.com/hupe1980/rivven-cluster/internal/text/lazyregexp"
 )
 
 // Selection says which logs a restore writes. The zero value selects all.
@@ -19,7 +20,7 @@ type pattern struct {
 	first, last  uint64
 }
 
-var patternSyntax = regexp.MustCompile(`^([\w.*-]{1,249})(?:/(\d{1,9})(?:-(\d{1,9}))?)?$`)
+var patternSyntax = lazyregexp.New(`^([\w.*-]{1,249})(?:/(\d{1,9})(?:-(\d{1,9}))?)?$`)
 
 // Select returns the logs that match any pattern of only, or all if there is none, except for those of without.
 // A pattern is a topic's name in which "*" stands for any text. It may end with partitions, as in "/3" or "/0-99".
@@ -33,7 +34,7 @@ func Select(only, without []string) (s Selection, err error) {
 
 func parsePatterns(texts []string) (all []pattern, _ error) {
 	for _, text := range texts {
-		parts := patternSyntax.FindStringSubmatch(text)
+		parts := patternSyntax().FindStringSubmatch(text)
 		if parts == nil {
 			return nil, fmt.Errorf("the pattern of logs is %.80q, want one such as orders, 'shop.*', orders/3 or orders/0-99", text)
 		}

@@ -3,9 +3,10 @@ package access
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"unicode"
+
+	"github.com/hupe1980/rivven-cluster/internal/text/lazyregexp"
 )
 
 // tokenLine is a line of a token file that is neither blank nor a comment.
@@ -22,7 +23,7 @@ func (l tokenLine) namesSubject() bool {
 
 var (
 	// structure matches words that structure a file in other formats. Anybody could guess them.
-	structure = regexp.MustCompile(`^(` + strings.Join([]string{
+	structure = lazyregexp.New(`^(` + strings.Join([]string{
 		`\[.*\]|<.*>|\$?\{.*\}|\$?\(.*\)|\$[A-Z_]+`,  // sections and placeholders
 		`(;|//|/\*|--|==)[\pL_*/=-]{0,20}`,           // comments
 		`[\pL_-]+\d*:`,                               // headings
@@ -32,7 +33,7 @@ var (
 	}, "|") + `)$`)
 
 	// title matches words that are more likely a heading than a token, if other lines have tokens.
-	title = regexp.MustCompile(`^\pL[\pL._-]{0,14}$`)
+	title = lazyregexp.New(`^\pL[\pL._-]{0,14}$`)
 )
 
 // splitLines refuses lines that would become a token by accident. Its errors contain no token.
@@ -51,7 +52,7 @@ func splitLines(text string) ([]tokenLine, error) {
 		if strings.ContainsFunc(token, func(r rune) bool { return !unicode.IsPrint(r) }) {
 			return nil, fmt.Errorf("line %d: it has an invisible character: type it again", line.number)
 		}
-		if len(line.words) == 1 && (structure.MatchString(token) || len(lines) > 1 && title.MatchString(token)) {
+		if len(line.words) == 1 && (structure().MatchString(token) || len(lines) > 1 && title().MatchString(token)) {
 			return nil, fmt.Errorf(`line %d: its only word doesn't look like a token: begin a comment with "#", or write "ROLE NAME TOKEN"`, line.number)
 		}
 	}

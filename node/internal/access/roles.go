@@ -3,9 +3,10 @@ package access
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/hupe1980/rivven-cluster/internal/text/lazyregexp"
 )
 
 // Role says what a principal may do. It is one of the constants, a result of [Role.With], such
@@ -48,7 +49,7 @@ const (
 
 const maxRoleKinds = 64
 
-var kindPattern = regexp.MustCompile(`^[A-Za-z0-9_-]{1,64}$`)
+var kindPattern = lazyregexp.New(`^[A-Za-z0-9_-]{1,64}$`)
 
 // With returns ReadOnly or Caller with the permission [ReadStates] if states is true, and limited
 // to at most 64 kinds if any are given. Caller needs kinds, and Admin can't be changed.
@@ -64,7 +65,7 @@ func (r Role) With(states bool, kinds []string) (Role, error) {
 		return "", fmt.Errorf("the role has %d kinds, at most %d are allowed", len(kinds), maxRoleKinds)
 	}
 	for _, kind := range kinds {
-		if !kindPattern.MatchString(kind) {
+		if !kindPattern().MatchString(kind) {
 			return "", fmt.Errorf("kind %.70q is not 1 to 64 letters, digits, '_' or '-': separate kinds by commas without spaces", kind)
 		}
 	}

@@ -4,11 +4,11 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/hupe1980/rivven-cluster/internal/text/lazyregexp"
 	"github.com/hupe1980/rivven-cluster/node/internal/access/certsubject"
 	"github.com/hupe1980/rivven-cluster/node/internal/access/oauth"
 )
@@ -95,16 +95,16 @@ func hasStrayQuote(word string) bool {
 var (
 	// subjectLine captures the method, the authority, the subject and the comment. Quotes know no escapes, because
 	// paths and subjects have backslashes of their own.
-	subjectLine = regexp.MustCompile(strings.NewReplacer("SPACE", `[\s\pZ]`, "WORD", `[^\s\pZ#"][^\s\pZ]*`).Replace(
+	subjectLine = lazyregexp.New(strings.NewReplacer("SPACE", `[\s\pZ]`, "WORD", `[^\s\pZ#"][^\s\pZ]*`).Replace(
 		`^SPACE*WORDSPACE+WORDSPACE+(WORD)SPACE+("[^"]*"|WORD)SPACE+("[^"]*"|WORD)(SPACE+#.*)?SPACE*$`))
 
 	// strandedSubject matches what would be left of a subject's line with too few words, and would then be a password.
-	strandedSubject = regexp.MustCompile(`(?i)^\W{0,3}((cert|oauth)([:=].*)?$|(CN|OU|O|C|DC|UID)=[^=]|https?://)`)
+	strandedSubject = lazyregexp.New(`(?i)^\W{0,3}((cert|oauth)([:=].*)?$|(CN|OU|O|C|DC|UID)=[^=]|https?://)`)
 )
 
 // parseSubject takes a whole line.
 func parseSubject(line string) (Subject, error) {
-	parts := subjectLine.FindStringSubmatch(line)
+	parts := subjectLine().FindStringSubmatch(line)
 	if parts == nil {
 		return Subject{}, fmt.Errorf("want %s or %s, with double quotes around a path or a subject that has spaces",
 			certificateForm, oauthForm)

@@ -159,7 +159,7 @@ func parseEntry(line tokenLine) (e entry, plain bool, err error) {
 		return e, false, err
 	}
 	token := fields[2]
-	if strandedSubject.MatchString(token) {
+	if strandedSubject().MatchString(token) {
 		return entry{}, false, fmt.Errorf("its token looks like a part of a subject, which anybody could send as a "+
 			"password: write %s or %s", certificateForm, oauthForm)
 	}

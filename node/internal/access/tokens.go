@@ -8,10 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"regexp"
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/internal/text/lazyregexp"
 
 	"go.uber.org/zap"
 
@@ -35,11 +36,11 @@ const hashPrefix = "sha256:"
 
 var errNoTokens = errors.New(`there is no token in it: "rivven-node access create" makes one`)
 
-var namePattern = regexp.MustCompile(`^[A-Za-z0-9._@-]{1,64}$`)
+var namePattern = lazyregexp.New(`^[A-Za-z0-9._@-]{1,64}$`)
 
 // CheckName returns an error unless name can be the name of a principal: 1 to 64 letters, digits, '.', '_', '@' and '-'.
 func CheckName(name string) error {
-	if !namePattern.MatchString(name) {
+	if !namePattern().MatchString(name) {
 		return fmt.Errorf("name %.70q is not 1 to 64 letters, digits, '.', '_', '@' or '-'", name)
 	}
 	return nil

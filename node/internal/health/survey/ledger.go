@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/messages/ledger"
 	"github.com/hupe1980/rivven-cluster/internal/testhooks/lowered"
+	"github.com/hupe1980/rivven-cluster/internal/text/lazyregexp"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
@@ -111,14 +111,14 @@ func (v *View) ledgerFindings() (out []client.Finding) {
 }
 
 // plainID matches the ids that can stand in a command without quotes.
-var plainID = regexp.MustCompile(`^\w[\w./:-]{0,199}$`)
+var plainID = lazyregexp.New(`^\w[\w./:-]{0,199}$`)
 
 // heldBackFinding names the id only for those who may read states, because a client has chosen it.
 func (v *View) heldBackFinding(p *ledger.Producer, age time.Duration) client.Finding {
 	which, argument := fmt.Sprintf("transaction %d", p.Open.Number), "ID"
 	if v.mayRead != nil && v.mayRead(ledger.KindName) {
 		which += fmt.Sprintf(" of %.200q", p.Id)
-		if plainID.MatchString(p.Id) {
+		if plainID().MatchString(p.Id) {
 			argument = p.Id
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/hupe1980/rivven-cluster/internal/text/lazyregexp"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
@@ -30,8 +31,8 @@ const (
 )
 
 var (
-	topicID    = regexp.MustCompile(`^[0-9a-z]{1,64}$`)
-	fileName   = regexp.MustCompile(`^([0-9a-z]{1,64})-(\d+)\.(head|state|times|undecided|log|\d+\.seg|[01]\.writers)$`)
+	topicID    = lazyregexp.New(`^[0-9a-z]{1,64}$`)
+	fileName   = lazyregexp.New(`^([0-9a-z]{1,64})-(\d+)\.(head|state|times|undecided|log|\d+\.seg|[01]\.writers)$`)
 	unportable = regexp.MustCompile(`[A-Z]|^\.|\.$|^(con|prn|aux|nul|com\d|lpt\d)(\.|$)`)
 )
 
@@ -53,7 +54,7 @@ func prefixOf(k topic.Key) (string, error) {
 	if err := metadata.ValidTopicName(k.Topic); err != nil {
 		return "", err
 	}
-	if !topicID.MatchString(k.TopicID) {
+	if !topicID().MatchString(k.TopicID) {
 		return "", fmt.Errorf("topic %s has the id %.70q, want hexadecimal digits", k.Topic, k.TopicID)
 	}
 	return folderOf(k) + "/" + stemOf(k), nil
@@ -68,7 +69,7 @@ func segmentName(prefix string, number uint64) string {
 
 // parseName returns the log to which a file belongs, and what follows the prefix. It doesn't tell the topic of a broker's file.
 func parseName(name string) (k topic.Key, suffix string, ok bool) {
-	parts := fileName.FindStringSubmatch(path.Base(name))
+	parts := fileName().FindStringSubmatch(path.Base(name))
 	if parts == nil {
 		return k, "", false
 	}

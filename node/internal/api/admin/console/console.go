@@ -9,6 +9,7 @@ import (
 	"mime"
 	"net/http"
 	"path"
+	"sync"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/status/finding"
@@ -52,7 +53,7 @@ func causesScript() []byte {
 	return append(script, "};\n"...)
 }
 
-var files = readFiles()
+var files = sync.OnceValue(readFiles)
 
 func readFiles() map[string]file {
 	out := map[string]file{filesPath + "causes.js": newFile("causes.js", causesScript())}
@@ -84,7 +85,7 @@ func readFiles() map[string]file {
 // Handler answers requests for the page and its files, and passes all others to next.
 func Handler(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		f, ok := files[r.URL.Path]
+		f, ok := files()[r.URL.Path]
 		if !ok || r.Method != http.MethodGet && r.Method != http.MethodHead {
 			next.ServeHTTP(w, r)
 			return

@@ -3,8 +3,9 @@ package indexes
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
+
+	"github.com/hupe1980/rivven-cluster/internal/text/lazyregexp"
 )
 
 // Limits of indexes.
@@ -72,7 +73,7 @@ func (d *Declared) Of(x *Index) *Definition {
 	return d.Find(x.GetName(), x.GetVersion())
 }
 
-var validName = regexp.MustCompile(`^[a-zA-Z0-9_-]{1,64}$`)
+var validName = lazyregexp.New(`^[a-zA-Z0-9_-]{1,64}$`)
 
 // Validate checks the declared indexes, and returns all their faults as one error.
 func (d *Declared) Validate() error {
@@ -83,7 +84,7 @@ func (d *Declared) Validate() error {
 	}
 	for i, def := range all {
 		switch {
-		case !validName.MatchString(def.Name):
+		case !validName().MatchString(def.Name):
 			faults = append(faults, fmt.Errorf("%.100q is no name for an index: want 1 to 64 letters, digits, underscores or dashes", def.Name))
 		case def.Fault != nil:
 			faults = append(faults, fmt.Errorf("index %q: %w", def.Name, def.Fault))
