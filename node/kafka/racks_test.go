@@ -140,16 +140,17 @@ func (r *zonedReader) wantOnlyFrom(i int) {
 
 func TestConsumersReadWithinTheirZone(t *testing.T) {
 	shared := startCluster(t, inZones)
-	for name, test := range map[string]func(*cluster){
-		"BacklogAndTail": backlogAndTailStayInTheZone, "Transactions": transactionsStayInTheZone,
-		"Compacted": compactedRecordsStayInTheZone, "OutOfRange": offsetOutsideTheLogIsReset,
-	} {
-		t.Run(name, func(t *testing.T) {
+	onShared := func(test func(*cluster)) func(*testing.T) {
+		return func(t *testing.T) {
 			c := *shared
 			c.t = t
 			test(&c)
-		})
+		}
 	}
+	t.Run("BacklogAndTail", onShared(backlogAndTailStayInTheZone))
+	t.Run("Transactions", onShared(transactionsStayInTheZone))
+	t.Run("Compacted", onShared(compactedRecordsStayInTheZone))
+	t.Run("OutOfRange", onShared(offsetOutsideTheLogIsReset))
 }
 
 func (c *cluster) produceZoned(producer *kgo.Client, name string, first, count int) {

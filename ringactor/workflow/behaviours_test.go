@@ -111,8 +111,8 @@ func TestBehaviours(t *testing.T) {
 		t.Run(b.name, b.check)
 	}
 	for _, claim := range []string{
-		fmt.Sprintf("compared %d behaviours", len(behaviours)),
-		fmt.Sprintf("Of those, %d work", working),
+		fmt.Sprintf("Of %d behaviours", len(behaviours)),
+		fmt.Sprintf(", %d work here", working),
 		fmt.Sprintf("%d of them *direct*", direct),
 	} {
 		if !strings.Contains(manual, claim) {

@@ -39,7 +39,10 @@ func readToken(path string) (string, error) {
 		return "", Usage("read the token: %w", err)
 	}
 	words := strings.Fields(textfile.Lines(b))
-	if len(words) != 1 || strings.Contains(words[0], "\x00") {
+	switch {
+	case len(words) > 0 && strings.Contains(words[0], "\x00"):
+		return "", Usage("%s has zero bytes, as UTF-16 does: save it as UTF-8", path)
+	case len(words) != 1:
 		return "", Usage("%s does not contain one token and nothing else; "+
 			"the token file of the nodes does not work here", path)
 	}
