@@ -68,6 +68,11 @@ func (b *bench) measure(ctx context.Context, r runner.Round, wanted setup, do ro
 		return sample, err
 	}
 	b.settle(r.For)
+	if wanted.leadIn > 0 {
+		if _, err := s.take(do, wanted.leadIn); err != nil {
+			return sample, fmt.Errorf("before the round: %w", err)
+		}
+	}
 	awaitProfiles := c.profile(ctx, r)
 	memory := runner.WatchMemory(c.processes(), func() { sample, err = s.take(do, r.For) })
 	sample.Memory = memory

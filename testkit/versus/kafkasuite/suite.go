@@ -36,6 +36,8 @@ type workload struct {
 	// batchBytes limits a batch before compression. 0 means the client's default, which is about 1 MB.
 	batchBytes int32
 	linger     time.Duration
+	// leadIn is how long the clients work before each round, because the servers have rested during the others' turns.
+	leadIn time.Duration
 	// open is how many records may be without an answer, and run how many in a row go to the same partition.
 	open, run int
 	// groups is the number of consumer groups that read along.
@@ -95,6 +97,7 @@ func (w workload) spreadOver(partitions int) workload {
 	w.partitions = partitions
 	w.run = smallBatch
 	w.open = 16_000
+	w.leadIn = 5 * time.Second
 	return w
 }
 

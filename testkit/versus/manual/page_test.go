@@ -55,7 +55,7 @@ func TestThePageHasAPlaceForEachTable(t *testing.T) {
 }
 
 func TestTheChartComparesWithThePeersThatALineNames(t *testing.T) {
-	got := barsOf(chart(tables, map[string][]runner.Row{"kafka-writes": {
+	got := barsOf(chart(tables, map[string][]runner.Row{"kafka-rates": {
 		{Case: "one", System: "rivven", Value: 6},
 		{Case: "one", System: "kafka-sync", Value: 3},
 		{Case: "one", System: "kafka", Value: 12},
@@ -75,13 +75,13 @@ func TestATableShowsItsFlagsAndWhatTheServersHaveUsed(t *testing.T) {
 {"case":"large","system":"before","value":777,"unit":"1/s"}
 {"case":"compressed","system":"kafka","value":9000,"unit":"ms"}
 `
-	os.WriteFile(keep+"/kafka-writes.json", []byte(rows), 0o600)
-	os.WriteFile(page, []byte("<!-- measured: chart -->\n<!-- end -->\n<!-- measured: kafka-writes -->\n<!-- end -->\n"), 0o600)
-	if err := Main(t.Context(), []string{"--page", page, "--keep", keep, "--only", "kafka-writes", "--flags", "--warm-up 1m"}, t.Output()); err != nil {
+	os.WriteFile(keep+"/kafka-rates.json", []byte(rows), 0o600)
+	os.WriteFile(page, []byte("<!-- measured: chart -->\n<!-- end -->\n<!-- measured: kafka-rates -->\n<!-- end -->\n"), 0o600)
+	if err := Main(t.Context(), []string{"--page", page, "--keep", keep, "--only", "kafka-rates", "--flags", "--for 1s"}, t.Output()); err != nil {
 		t.Fatal(err)
 	}
 	got, _ := os.ReadFile(page)
-	for _, want := range []string{"| `kafka --for 1s --warm-up 1m` |", "| `large` | 900/s | 1,200/s | 600/s (1.5; 2) |  |", "\n| `large` | 1.2 ms, 57 MB | 0.8 ms, 60 MB | 2 ms, 1,200 MB |  |\n\n"} {
+	for _, want := range []string{"| `kafka --warm-up 4m --for 1s` |", "| `large` | 900/s | 1,200/s | 600/s (1.5; 2) |  |", "\n| `large` | 1.2 ms, 57 MB | 0.8 ms, 60 MB | 2 ms, 1,200 MB |  |\n\n"} {
 		if !strings.Contains(string(got), want) {
 			t.Errorf("%q is missing in:\n%s", want, got)
 		}

@@ -29,27 +29,30 @@ var (
 )
 
 var tables = []table{
-	{"kafka-writes", "kafka --for 1s", append([]column{ours, withTCP}, kafkas...), []line{
+	{"kafka-rates", "kafka --warm-up 4m", append([]column{ours, withTCP}, kafkas...), []line{
 		{name: "large", title: "large batches of random bytes", bar: "large batches", against: kafkas},
 		{name: "compressed", title: "large batches with lz4"},
 		{name: "one", title: "one caller", bar: "one caller", against: kafkas},
+		{name: "batches/random", title: "batches of 16 KiB with random bytes"},
 		{name: "batches", title: "batches of 16 KiB with lz4", bar: "small batches", against: kafkas},
+		{name: "batches/tls", title: "the same with TLS for the clients"},
+		{name: "batches/1k", title: "the same in 1,000 partitions, without TLS", bar: "1,000 partitions", against: kafkas},
+		{name: "backlog", title: "reading a backlog with zstd", bar: "reading a backlog", against: kafkas},
+		{name: "backlog/random", title: "reading a backlog of random bytes"},
+		{name: "groups", title: "small records through three groups"},
+		{name: "keyed", title: "median time to a group, at 2,000 keyed records a second", delays: "its p50 and p99"},
+	}},
+	{"partitions", "kafka", []column{ours}, []line{
+		{name: "batches", title: "batches of 16 KiB with lz4, in 16 partitions"},
+		{name: "batches/1k", title: "in 1,000 partitions"},
+		{name: "batches/3k", title: "in 3,000 partitions"},
+		{name: "batches/random/allocated", title: "bytes allocated for each byte in batches of 16 KiB"},
+		{name: "large/allocated", title: "for each byte in large batches"},
+		{name: "backlog/random/allocated", title: "for each byte of a backlog"},
 	}},
 	{"kafka-failover", "kafka --for 1s --warm-up 5s --failures 3", []column{ours, withTCP, kafkas[1], {"kafka-fast", "Kafka with short timers"}}, []line{
 		{name: "kill", title: "the pause after a server is killed"},
 		{name: "cut", title: "the pause after a server goes silent"},
-	}},
-	{"kafka", "kafka", append([]column{ours, withTCP}, kafkas...), []line{
-		{name: "one/tls", title: "one caller, with TLS"},
-		{name: "batches/tls", title: "batches of 16 KiB with lz4 and TLS"},
-		{name: "large/tls", title: "large batches of random bytes, with TLS"},
-		{name: "backlog", title: "reading a backlog with zstd", bar: "reading a backlog", against: kafkas},
-		{name: "backlog/tls", title: "the same with TLS"},
-		{name: "backlog/bytes", title: "bytes to its consumer, for each byte sent"},
-		{name: "backlog/random", title: "reading a backlog of random bytes"},
-		{name: "groups", title: "small records through three groups"},
-		{name: "keyed", title: "median time to a group, at 2,000 keyed records a second", delays: "its p50 and p99"},
-		{name: "partitions", title: "producing to 1,000 partitions", bar: "1,000 partitions", against: kafkas},
 	}},
 	{"transactions", "kafka --for 1s", []column{ours, kafkas[1], {"kafka-fast", "Kafka with short backoffs"}}, []line{
 		{name: "transactions/1", title: "transactions of one producer"},
