@@ -98,8 +98,9 @@ func TestEveryHuntExists(t *testing.T) {
 		if sources[pkg] == nil {
 			sources[pkg] = readTests(t, filepath.Join("..", "..", "..", pkg))
 		}
-		declaration := `t.Run("` + path.Base(m.Hunt) + `", `
-		if name := testOf(m.Hunt); !strings.Contains(name, "/") {
+		name := testOf(m.Hunt)
+		declaration := `t.Run("` + path.Base(name) + `", `
+		if !strings.Contains(name, "/") {
 			declaration = "func " + name + "("
 		} else if row, isRow := strings.CutPrefix(name, "TestWorkloads/"); isRow {
 			declaration = `"` + row + `"`
