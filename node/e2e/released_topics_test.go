@@ -38,19 +38,27 @@ func (c *appCluster) topicGoesOn(ended *member, running []*member) {
 		}
 		return json.Unmarshal(entry.Value, &before)
 	})
-	now := c.awaitTopic(running)
-	if now.ID != before.ID || now.ReplicationFactor != before.ReplicationFactor || len(now.Partitions) != len(before.Partitions) {
-		c.t.Fatalf("the topic is %+v, and was %+v", now, before)
-	}
-	for i, was := range before.Partitions {
-		p, least := now.Partitions[i], was.LeaderEpoch
-		if p.Leader != was.Leader || was.Leader == uint64(ended.id) {
-			least++
+	var now *client.Topic
+	// A node that has restarted is ready a moment before the controller has elected it again.
+	c.until("the partitions have new epochs", patience, func(context.Context) error {
+		now = c.awaitTopic(running)
+		if now.ID != before.ID || now.ReplicationFactor != before.ReplicationFactor || len(now.Partitions) != len(before.Partitions) {
+			c.t.Fatalf("the topic is %+v, and was %+v", now, before)
 		}
-		if p.LeaderEpoch < least {
-			c.t.Fatalf("a partition is %+v after %+v, want at least epoch %d", p, was, least)
+		for i, was := range before.Partitions {
+			p, least := now.Partitions[i], was.LeaderEpoch
+			if p.LeaderEpoch < least {
+				c.t.Fatalf("the epoch of a partition has gone back, to %+v from %+v", p, was)
+			}
+			if p.Leader != was.Leader || was.Leader == uint64(ended.id) {
+				least++
+			}
+			if p.LeaderEpoch < least {
+				return fmt.Errorf("a partition is %+v after %+v, want at least epoch %d", p, was, least)
+			}
 		}
-	}
+		return nil
+	})
 	c.storeTopic(now)
 }
 
