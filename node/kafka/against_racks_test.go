@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/kafka"
@@ -147,6 +148,7 @@ func (z zonedServers) answersAboutRacks() map[string]string {
 }
 
 func TestAgainstKafkaInZones(t *testing.T) {
+	await.Long(t)
 	theirs, ours := startInZones(t)
 	want, got := theirs.answersAboutRacks(), ours.answersAboutRacks()
 	// A client stays with a broker that no longer leads, because that serves it. Kafka's follower then sends the

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/kafka"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
@@ -319,6 +320,7 @@ func TestNodeBehindOneAddressNamesNoReplicaAndReadsItsOwnCopy(t *testing.T) {
 }
 
 func TestJavaAndLibrdkafkaReadWithinTheirZone(t *testing.T) {
+	await.Long(t)
 	for name, program := range map[string]func(testing.TB) []string{
 		"java": func(t testing.TB) []string {
 			libs := filepath.Join(kafkaLibs(t), "*")
