@@ -3,12 +3,10 @@ package segments
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
 
-	"github.com/hupe1980/rivven-cluster/internal/buffers"
 	"github.com/hupe1980/rivven-cluster/internal/disk/room"
 )
 
@@ -94,8 +92,8 @@ const (
 // record, so a replay needs nothing older. The invariant is that the ring contains each member's latest base record and
 // all commits since. So if a replay doesn't find them, it knows that the log may have lost acknowledged events.
 //
-// Take a ring of 1,000 bytes (journal_ring.go changes that size), and a member whose base record is in the commit at 200, which is its pin. Positions count
-// on through all laps, so 1,200 is the same place in the file as 200.
+// Take a ring of 1,000 bytes (journal_ring.go changes that size), and a member whose base record is in the commit at
+// 200, which is its pin. Positions count on through all laps, so 1,200 is the same place in the file as 200.
 //   - When the head passes a point between 700 and 950, the member is reminded to sync its segment and to store a new
 //     base record, which moves its pin.
 //   - If it hasn't done so when a commit would reach beyond 1,200, that whole commit is refused with [ErrJournalBusy],
@@ -155,16 +153,6 @@ func (m *member) remind() {
 	}
 }
 
-// commit is the records that share one write and one sync. They succeed or fail together.
-type commit struct {
-	data []byte // from package buffers
-	// bases lists the members that have a base record in it, and whose pins move once it is durable.
-	bases []*member
-	// done opens when err is final.
-	done latch
-	err  error
-}
-
 func newJournal(o journalOptions, s taskRunner, v volume) *journal {
 	j := &journal{journalOptions: o, taskRunner: s, volume: v, logs: map[string]*sharing{}, turn: s.newLatch()}
 	j.turn.open()
@@ -214,237 +202,6 @@ func (j *journal) join(ctx context.Context, log *sharing, m *member, salt uint64
 	}
 	j.members = append(j.members, m)
 	return nil
-}
-
-// beginCreating reports whether the caller is the one to create the file. It counts down the backoff.
-func (j *journal) beginCreating() bool {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if j.phase != journalAbsent {
-		return false
-	}
-	if j.backoffLeft > 0 {
-		j.backoffLeft--
-		return false
-	}
-	j.phase = journalCreating
-	return true
-}
-
-// create makes the file and activates the journal. After a failure it removes the file, and starts the backoff. The
-// caller has the turn.
-func (j *journal) create(ctx context.Context, disk *room.Disk, h journalHeader) error {
-	err := ErrJournalBusy
-	if disk.Spare(int(h.size)) {
-		defer disk.Done(int(h.size))
-		err = j.allocate(ctx, h)
-	}
-	if err != nil {
-		j.locked(func() { j.backoffLeft = j.backoff })
-		j.remove(ctx)
-		return fmt.Errorf("create %s: %w", j.volume.describe(journalName), err)
-	}
-	j.disk = disk
-	j.header = h
-	j.laps = laps{length: h.size}
-	j.noteSize(h.size)
-	j.head, j.number = 0, 0
-	j.oldestPin, j.checkedAt = 0, 0
-	j.locked(func() { j.phase = journalActive })
-	return nil
-}
-
-// allocate reserves the room of the whole ring, so that no commit meets a full disk.
-func (j *journal) allocate(ctx context.Context, h journalHeader) error {
-	if err := j.openFile(ctx); err != nil {
-		return err
-	}
-	if err := j.file.Remove(ctx, journalName); err != nil {
-		return err
-	}
-	if err := j.file.Create(ctx, journalName); err != nil {
-		return err
-	}
-	if err := j.file.reserve(ctx, journalName, h.block, h.size); err != nil {
-		return err
-	}
-	return j.writeDurably(ctx, 0, h.encode())
-}
-
-func (j *journal) openFile(ctx context.Context) (err error) {
-	if j.file == nil {
-		j.file, err = j.volume.claim(ctx, journalName)
-	}
-	return err
-}
-
-func (j *journal) closeFile() {
-	if j.file != nil {
-		_ = j.file.close() // all that matters is synced
-		j.file = nil
-	}
-}
-
-func (j *journal) writeDurably(ctx context.Context, offset int64, data []byte) error {
-	if err := j.file.Write(ctx, journalName, offset, data); err != nil {
-		return err
-	}
-	return j.file.Sync(ctx, journalName)
-}
-
-// store makes a member's record durable, together with the log's trimmed start unless that is zero.
-//
-// The first caller that finds no open commit begins one, and queues for the file. All who come before it gets its turn
-// add their records, and wait. That first caller then writes and syncs for all, even if its own context is cancelled,
-// and all get the same result.
-func (j *journal) store(ctx context.Context, m *member, r *journalRecord, trimmed cursor) error {
-	j.mu.Lock()
-	owner := m.owner
-	if j.phase != journalActive || owner == nil {
-		j.mu.Unlock()
-		return ErrJournalBusy
-	}
-	var begin latch
-	if j.next == nil {
-		j.next = &commit{data: buffers.Get(int(j.block))[:commitHeaderSize], err: ErrJournalBusy}
-		begin, j.next.done = j.lineUp()
-	}
-	c := j.next
-	c.data = r.appendTo(buffers.Grow(c.data, len(r.frames)+int(j.block))) // with room for the rest, and for the padding
-	if trimmed != (cursor{}) {
-		c.data = r.appendTrim(c.data, trimmed)
-	}
-	if r.isBase {
-		c.bases = append(c.bases, m)
-	}
-	j.mu.Unlock()
-
-	// Another caller writes this commit.
-	if begin == nil {
-		if err := c.done.wait(ctx); err != nil {
-			return err
-		}
-		return c.err
-	}
-	defer c.done.open()
-	if err := begin.wait(ctx); err != nil {
-		return err
-	}
-	j.yield()
-	c.err = j.write(context.WithoutCancel(ctx), c)
-	if c.err == nil {
-		owner.OnCommit()
-	}
-	return c.err
-}
-
-// write stores a commit, moves the pins of its base records, and reminds the members whose pins are getting old. An
-// error of the disk retires the journal, because after a failed sync nobody knows what the file contains. The caller
-// has the turn.
-func (j *journal) write(ctx context.Context, c *commit) error {
-	at, err := j.writeAtHead(ctx, c)
-	size := int64(len(c.data))
-	buffers.Put(c.data)
-	if errors.Is(err, ErrJournalBusy) {
-		return err
-	}
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if err != nil {
-		j.retire()
-		return err
-	}
-	j.head = at + size
-	j.hasGrown = j.header.size > j.size
-	for _, m := range c.bases {
-		m.pin = at
-		m.isDue.Store(false)
-	}
-	if j.phase == journalRetired || j.head >= j.checkedAt+j.laps.lengthFor(j.oldestPin)/checksPerLap {
-		j.checkMembers()
-	}
-	return nil
-}
-
-// writeAtHead closes a commit to further records, writes it, and returns its position. Errors: [ErrJournalBusy].
-func (j *journal) writeAtHead(ctx context.Context, c *commit) (at int64, _ error) {
-	var isActive bool
-	j.locked(func() {
-		j.next = nil
-		isActive = j.phase == journalActive
-	})
-	if !isActive {
-		return 0, ErrJournalBusy
-	}
-	if err := j.grow(ctx); err != nil {
-		return 0, err
-	}
-	at, ok := j.place(j.header.padded(len(c.data)))
-	if !ok {
-		return 0, ErrJournalBusy
-	}
-	if at == j.laps.start {
-		if err := j.beginLap(ctx); err != nil {
-			return 0, err
-		}
-	}
-	j.number++
-	c.data = j.header.sealCommit(c.data, j.number)
-	return at, j.writeDurably(ctx, j.header.block+at-j.laps.start, c.data)
-}
-
-// beginLap gives back the part of the file that neither this lap nor the last one uses.
-func (j *journal) beginLap(ctx context.Context) error {
-	j.file.uncache(ctx, journalName, 0, 0) // Linux would write a large page of the previous lap as a whole for each small commit
-	if j.laps.length < j.laps.previous {
-		j.noteSize(j.laps.length)
-	}
-	if used := max(j.laps.length, j.laps.previous); used < j.header.size {
-		return j.resize(ctx, used)
-	}
-	return nil
-}
-
-// place returns the position for a commit. A commit never wraps: if it doesn't fit before the end of the lap, it begins
-// the next one. ok is false if the commit is larger than the ring, or would overwrite a member's base record.
-func (j *journal) place(size int64) (at int64, ok bool) {
-	at, l := j.head, j.laps
-	if at+size > l.start+l.length {
-		l = l.next(j.nextLength())
-		at = l.start
-	}
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if !l.keeps(j.oldestPin, at+size) {
-		j.checkMembers()
-	}
-	if size <= l.length && l.keeps(j.oldestPin, at+size) {
-		j.laps = l
-		return at, true
-	}
-	for _, m := range j.members {
-		if m.pin != unpinned && !l.keeps(m.pin, at+size) {
-			m.remind()
-		}
-	}
-	return 0, false
-}
-
-// checkMembers reminds the members whose pins are old, and finds the oldest. The caller has the turn, and holds mu.
-func (j *journal) checkMembers() {
-	j.checkedAt = j.head
-	j.oldestPin = j.head
-	for _, m := range j.members {
-		isOld := false
-		if m.pin != unpinned {
-			length := j.laps.lengthFor(m.pin)
-			isOld = j.head-m.pin > length/2+length/4*int64(m.spread)/256
-			j.oldestPin = min(j.oldestPin, m.pin)
-		}
-		if isOld || j.phase == journalRetired {
-			m.remind()
-		}
-	}
 }
 
 // retire ends all writing to the file, and asks all members to leave. It is called after a failed commit, when a log is
@@ -512,41 +269,4 @@ func (j *journal) abandon(prefix string) *member {
 		}
 	}
 	return nil
-}
-
-// needs reports whether the file has to stay, and whether its descriptor may stay open. A retired file stays while it
-// has members, and stays open while any log is.
-func (j *journal) needs() (file, descriptor bool) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	inUse := j.phase != journalRetired
-	return inUse || len(j.members) > 0, inUse || len(j.logs) > 0
-}
-
-// tidy removes or closes a retired file, as far as it isn't needed.
-func (j *journal) tidy(ctx context.Context) {
-	if file, descriptor := j.needs(); file && descriptor {
-		return
-	}
-	_ = j.inTurn(ctx, func(ctx context.Context) error { // the next process does it otherwise
-		switch file, descriptor := j.needs(); {
-		case !file:
-			j.remove(ctx)
-		case !descriptor:
-			j.closeFile()
-		}
-		return nil
-	})
-}
-
-// remove deletes the file, so that a new one can be created. The caller has the turn.
-func (j *journal) remove(ctx context.Context) {
-	if j.openFile(ctx) == nil {
-		_ = j.file.Remove(ctx, journalName) // a file that stays is harmless, because no state names its records
-	}
-	j.closeFile()
-	j.backlogs = nil
-	j.kept = nil
-	j.noteSize(0)
-	j.locked(func() { j.phase = journalAbsent })
 }

@@ -35,7 +35,7 @@ const scanBytes = 1 << 20
 
 // backlog describes the records of one log, from its latest base record on.
 type backlog struct {
-	// salt and saves are those of all its records, and end is the pos after the last.
+	// All these records carry the same salt and count of saves. end is the position after the last record.
 	salt, saves uint64
 	end         int64
 	writes      []storedWrite
