@@ -424,7 +424,7 @@ func TestScenarioAHistoryIsBoundedAndGoesWithItsKey(t *testing.T) {
 					return err
 				}
 				for _, t := range page.Turns {
-					line := fmt.Sprintf("%d %s%s %s", t.Number, t.Trigger, t.Name, t.Message.Value)
+					line := fmt.Sprintf("%d %s%s %s", t.Number, t.Trigger, t.Name, []byte(t.Message.Value))
 					if t.From != nil {
 						line += " from " + t.From.Key
 					}

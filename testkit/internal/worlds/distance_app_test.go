@@ -127,21 +127,45 @@ func runRailway(t testing.TB, at spread, stations int, script func(*railway)) {
 	}
 }
 
-// placeLeaders undoes what the balancer has done. The limiter goes to node 2, away from the activities.
-func (r *railway) placeLeaders() {
-	lead := func(group string, n *testkit.Node) {
-		n.Request(actors.RaftName(group), &consensus.TransferLeadership{ToReplica: n.Replica()}, time.Second, func(any, error) {})
+// placement yields the Raft actor of each group, with the node that is to lead it. The limiter goes to node 2, away from
+// the activities.
+func (r *railway) placement(yield func(raft string, leader *testkit.Node) bool) {
+	if !yield(actors.RaftName(actors.GroupMeta), r.w.Node(1)) {
+		return
 	}
-	lead(actors.GroupMeta, r.w.Node(1))
 	nodeOf := map[string]int{r.journey.Name: 1, r.porter.Name: 1}
 	for i := range r.load {
 		nodeOf[r.kinds[i].Name] = 1 + i%3
 	}
 	table := r.w.View().Table()
 	for p := range table.KindPartitions() {
-		lead(table.Kind(p.GetKind()).Group(p).Name(), r.w.Node(cmp.Or(nodeOf[p.GetKind()], 2)))
+		if !yield(actors.RaftName(table.Kind(p.GetKind()).Group(p).Name()), r.w.Node(cmp.Or(nodeOf[p.GetKind()], 2))) {
+			return
+		}
+	}
+}
+
+// placeLeaders undoes what the balancer has done.
+func (r *railway) placeLeaders() {
+	for raft, n := range r.placement {
+		n.Request(raft, &consensus.TransferLeadership{ToReplica: n.Replica()}, time.Second, func(any, error) {})
 	}
 	r.w.RunFor(500 * time.Millisecond)
+}
+
+// areLeadersPlaced reports whether the balancer has left all leaders where placeLeaders has put them.
+func (r *railway) areLeadersPlaced() bool {
+	misplaced := 0
+	for raft, n := range r.placement {
+		misplaced++
+		n.Request(raft, &consensus.GetStatus{}, time.Second, func(answer any, err error) {
+			if status, _ := consensus.Reply[*consensus.Status](answer, err); status.GetLeader().GetReplica() == n.Replica() {
+				misplaced--
+			}
+		})
+	}
+	r.w.RunFor(time.Millisecond)
+	return misplaced == 0
 }
 
 // railwayCall is an operation on a key that nothing else uses.

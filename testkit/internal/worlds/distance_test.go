@@ -55,17 +55,23 @@ func TestRoundTrips(t *testing.T) {
 	}
 }
 
-// idleTimeOf returns the median of three calls, because the balancer may move a leader during one of them.
+// idleTimeOf returns the median of three calls during which the balancer has moved no leader.
 func (r *railway) idleTimeOf(caller int, call railwayCall) time.Duration {
-	var times [3]time.Duration
-	for i := range times {
+	var times []time.Duration
+	for range 30 {
 		r.placeLeaders()
 		r.timeOf(caller, call) // the routers find the leaders
 		r.w.RunFor(200 * time.Millisecond)
-		times[i] = r.timeOf(caller, call)
+		if took := r.timeOf(caller, call); r.areLeadersPlaced() {
+			times = append(times, took)
+		}
+		if len(times) == 3 {
+			slices.Sort(times)
+			return times[1]
+		}
 	}
-	slices.Sort(times[:])
-	return times[1]
+	r.w.Fail("distances: leaders stay for a call", "they did for only %d calls", len(times))
+	return 0
 }
 
 // operations returns the rows of the manual's table.
