@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -73,6 +74,9 @@ type kafkaProcess struct {
 	process    *os.Process
 }
 
+// javaError matches a logged error with the line that names its exception, or a cause of that.
+var javaError = regexp.MustCompile(`(?m)^(.* ERROR .*\n.*|Caused by: .*)\n`)
+
 func (k kafkaHost) launchProcess(command []string, args ...string) kafkaProcess {
 	log := &output{}
 	cmd := exec.CommandContext(k.t.Context(), command[0], slices.Concat(command[1:], args)...)
@@ -84,7 +88,8 @@ func (k kafkaHost) launchProcess(command []string, args ...string) kafkaProcess 
 	k.t.Cleanup(func() {
 		wait()
 		if k.t.Failed() {
-			k.t.Logf("%q has these errors:\n%.6000s\nand ends with:\n%s", args, strings.Join(log.lines(" ERROR "), ""), log.tail(8000))
+			failures := strings.Join(javaError.FindAllString(log.String(), -1), "")
+			k.t.Logf("%q has these errors:\n%.12000s\nand ends with:\n%s", args, failures, log.tail(8000))
 		}
 	})
 	stop := func() {
