@@ -12,7 +12,7 @@ import (
 const sharedTopics, sharedReplicas = MaxTopics * 4 / 5, MaxPartitionsTotal * 4 / 5
 
 // A Share limits the topics of a team, so that others can still create theirs. No topic has a stored owner. A team is
-// charged for all that have its names, whoever has created them.
+// charged for all that have its names, no matter who created them.
 type Share struct {
 	// Names and Prefixes cover the team's topics.
 	Names, Prefixes []string

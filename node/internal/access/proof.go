@@ -24,7 +24,7 @@ var (
 	ErrCertificateUsage   = errors.New("the client's certificate lacks the extended key usage clientAuth")
 )
 
-// maxBearerLifetime limits how long one check of an OAuth token counts. Whoever has stolen an issuer's key could
+// maxBearerLifetime limits how long one check of an OAuth token counts. Someone who has stolen an issuer's key could
 // otherwise keep a connection for years after the key was withdrawn.
 const maxBearerLifetime = time.Hour
 

@@ -39,7 +39,8 @@ func (q batchQueue) add(ctx context.Context, r client.NewRecord, err error) bool
 		q <- b // it has just left this place
 		b = recordBatch{}
 	}
-	if b.err = err; err == nil {
+	b.err = err
+	if err == nil {
 		b.records = append(b.records, r)
 		b.bytes += size
 		b.headers += len(r.Headers)

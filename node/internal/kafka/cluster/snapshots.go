@@ -124,7 +124,7 @@ type Snapshots struct {
 	view    func() *View
 
 	mu sync.Mutex
-	// next is the check that hasn't begun yet, or nil if nobody waits for one.
+	// next is the check that hasn't begun yet, or nil if no request needs one.
 	next      *check
 	isRunning bool
 }
@@ -206,7 +206,7 @@ func (ss *Snapshots) run() {
 	}
 }
 
-// begin returns nil if nobody waits. Later requests can't join the check that it returns.
+// begin returns nil if no request waits for a check. Later requests can't join the check that it returns.
 func (ss *Snapshots) begin() *check {
 	ss.mu.Lock()
 	defer ss.mu.Unlock()

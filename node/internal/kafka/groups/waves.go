@@ -16,8 +16,8 @@ const (
 // to its group's leader, and one from there to the followers. Those that leave together share all three.
 //
 // A heartbeat waits only if the last wave has left less than waveInterval ago, so those of a quiet node rarely do. A
-// client that sends one heartbeat after the other would always wait, and always alone. So nobody waits for a while
-// after that.
+// client that sends one heartbeat after the other would always wait, and always alone. So once a heartbeat has
+// waited alone, the following ones go on at once for the length of lonelyPause.
 //
 // The zero value is ready.
 type waves struct {

@@ -129,10 +129,11 @@ func (c *Call) read(f *Frame) (answer func() kmsg.Response, _ error) {
 }
 
 // decode bounds what kmsg allocates, which can be a hundred times the size of a request. The memory for the elements is
-// claimed with the bytes, for as many as could fit, because nobody may wait for a pool twice.
+// claimed with the bytes, for as many as could fit, because a request may wait for a pool only once.
 func (c *Call) decode(f *Frame, request kmsg.Request) {
 	size, fields := f.Left, layout.Of(c.key, c.Version)
-	isFree := c.key == kmsg.SASLAuthenticate.Int16() // strangers must not hold the pool, and nobody waits to sign in
+	// A sign-in claims nothing, so unknown clients can't fill the pool, and a full pool doesn't keep users out.
+	isFree := c.key == kmsg.SASLAuthenticate.Int16()
 	if size > budget.Allowance/2 && !isFree {
 		f.Fail(c.ClaimRequest(2*size + min(size/fields.SmallestElement(), MaxElements)*ElementCost))
 	}
