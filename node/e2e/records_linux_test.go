@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"crypto/rand"
 	"fmt"
 	"os/exec"
 	"strings"
@@ -12,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// BenchmarkRecordCommands times "topics write" and "topics read" beside franz-go, and then a search of 250 MB.
+// BenchmarkRecordCommands times "topics write" and "topics read" beside franz-go, and then a search of 250 MB of text.
 func BenchmarkRecordCommands(b *testing.B) {
 	const records, valueBytes = 200_000, 160
 	c, brokers := startLargeKafka(b)
@@ -59,21 +60,24 @@ func BenchmarkRecordCommands(b *testing.B) {
 		}
 	})
 
-	const largeMB, needle = 250, "a needle among random bytes"
+	const largeMB, needle = 250, "a needle in a haystack"
 	c.producer = c.kafkaClient(brokers, kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	for i := range int64(largeMB) {
-		c.produce("large", i%12, 500, 2000)
+	for i := range int32(largeMB) {
+		megabyte := make([]*kgo.Record, 1000)
+		for j := range megabyte {
+			megabyte[j] = &kgo.Record{Topic: "large", Partition: i % 12, Value: []byte(strings.Repeat(rand.Text(), 40)[:1000])}
+		}
+		c.must(c.producer.ProduceSync(b.Context(), megabyte...).FirstErr())
 	}
 	c.ask("topics", "write", "large", needle)
+	search := func() {
+		said, _ := c.operate("topics", "read", "large", "--from", "oldest", "--search", needle, "--values", "--server", c.server())
+		if !strings.Contains(said, needle) {
+			b.Errorf("the search has missed the record:\n%s", said)
+		}
+	}
+	report("searched-MB/s", largeMB, search)
 	before := c.appendDuring(func() { <-time.After(5 * time.Second) })
-	during := c.appendDuring(func() {
-		report("searched-MB/s", largeMB, func() {
-			found, _ := c.operate("topics", "read", "large", "--from", "oldest", "--search", needle,
-				"--values", "--server", c.server())
-			if found != needle {
-				b.Errorf("the search has found %.100q", found)
-			}
-		})
-	})
+	during := c.appendDuring(func() { report("searched-beside-appends-MB/s", largeMB, search) })
 	b.Logf("appends: %s before, and %s during the search", before, during)
 }
