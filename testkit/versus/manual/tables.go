@@ -50,20 +50,17 @@ var tables = []table{
 		{name: "large/allocated", title: "for each byte in large batches"},
 		{name: "backlog/random/allocated", title: "for each byte of a backlog"},
 	}},
-	{"kafka-failover", "kafka --for 1s --warm-up 5s --failures 3", []column{ours, withTCP, kafkas[1], {"kafka-fast", "Kafka with short timers"}}, []line{
+	{"kafka-failover", "kafka --for 1s --warm-up 5s --failures 3", []column{ours, kafkas[1], {"kafka-fast", "Kafka with short timers"}}, []line{
 		{name: "kill", title: "the pause after a server is killed"},
 		{name: "cut", title: "the pause after a server goes silent"},
 	}},
-	{"transactions", "kafka --for 1s", []column{ours, kafkas[1], {"kafka-fast", "Kafka with short backoffs"}}, []line{
+	{"transactions", "kafka --for 1s --warm-up 2m30s", []column{ours, kafkas[1], {"kafka-fast", "Kafka with short backoffs"}}, []line{
 		{name: "transactions/1", title: "transactions of one producer"},
 		{name: "transactions/1/tuned", title: "the same with a backoff of 1 ms in the client"},
 		{name: "transactions/16", title: "transactions of 16 producers"},
 		{name: "transactions/read", title: "reading committed records"},
 		{name: "transactions/read/ratio", title: "that rate, divided by the one with `read_uncommitted`"},
 		{name: "ledger/rate", title: "commits of 128 producers without records"},
-	}},
-	{"ledger", "kafka", []column{ours}, []line{
-		{name: "ledger/size", title: "the most that a node's state files take during a million transactions, of which a tenth abort"},
 	}},
 	{"json", "topic --quick", []column{ours, withTCP, jetStream, compressing}, []line{
 		{name: "append/1x512/json", title: "one caller, batches of 512", bar: "JSON from one caller", against: []column{compressing}},
@@ -73,13 +70,11 @@ var tables = []table{
 	}},
 	{"random", "topic --for 1s", []column{ours, withTCP, jetStream}, []line{
 		{name: "append/1x1", title: "one caller, single events"},
-		{name: "append/1x64", title: "one caller, batches of 64"},
 		{name: "append/1x512", title: "one caller, batches of 512"},
 		{name: "append/64x1", title: "64 callers, single events", bar: "appending single events"},
 		{name: "append/64x1/100", title: "the same in 100 partitions, against 100 streams"},
 		{name: "append/64x1/1k", title: "the same in 1,000 partitions, against one stream", bar: "single events in 1,000 partitions"},
 		{name: "append/64x64", title: "64 callers, batches of 64", bar: "appending random bytes"},
-		{name: "append/64x64/100", title: "the same in 100 partitions, against 100 streams"},
 		{name: "append/64x64/1k", title: "the same in 1,000 partitions, against one stream", bar: "random bytes in 1,000 partitions"},
 		{name: "read/1x64", title: "one reader", bar: "reading random bytes"},
 		{name: "read/1x64/local", title: "one reader inside a server with a replica"},
@@ -95,30 +90,23 @@ var tables = []table{
 		{name: "consume/16", title: "a consumer of 16 partitions, inside the servers", delays: "from an append to its handler, p50 and p99"},
 		{name: "consume/16/remote", title: "the same in another process", delays: "from an append to its handler, p50 and p99"},
 	}},
-	{"keyed", "topic", []column{ours, {"nats-batch", "JetStream, publishing in batches"}}, []line{
-		{name: "keyed/16", title: "events through 16 partitions, with 4,000 open at a time"},
-		{name: "keyed/16/16k", title: "the same with 16,000 open events"},
-		{name: "keyed/256", title: "events through 256 partitions, with 4,000 open at a time"},
-		{name: "keyed/256/16k", title: "the same with 16,000 open events"},
-		{name: "keyed/256/default", title: "with 4,000 and a commit for each page"},
+	{"keyed", "topic --for 1s", []column{ours, {"nats-batch", "JetStream, publishing in batches"}}, []line{
+		{name: "keyed/16/16k", title: "events through 16 partitions"},
+		{name: "keyed/256/16k", title: "events through 256 partitions"},
+		{name: "keyed/256/default", title: "the same with 4,000 open events, and a commit for each page"},
 		{name: "keyed/16/steady", title: "median time to the handler, with 16 partitions"},
 		{name: "keyed/256/steady", title: "median time to the handler, with 256 partitions", syncs: "syncs of logs for 1,000 of those events"},
-		{name: "keyed/256/steady/default", title: "that time with a commit for each page"},
 	}},
-	{"franz-go", "topic", []column{ours, {"rivven-kafka", "franz-go through our server"}, {"nats-batch", "JetStream, publishing in batches"}}, []line{
+	{"franz-go", "topic --for 1s", []column{ours, {"rivven-kafka", "franz-go through our server"}, {"nats-batch", "JetStream, publishing in batches"}}, []line{
 		{name: "keyed/16/16k/remote", title: "events through 16 partitions"},
 		{name: "keyed/256/16k/remote", title: "events through 256 partitions"},
-	}},
-	{"retention", "topic", []column{ours, {"rivven-retention", "with `log.max_age=8s`"}}, []line{
-		{name: "keyed/256/16k/retention", title: "events through 256 partitions"},
-		{name: "keyed/256/steady/retention", title: "median time to the handler", syncs: "syncs of logs for 1,000 of those events"},
 	}},
 	{"proposals", "raft --quick", []column{ours, withTCP, dragonboat, {"hashicorp", "hashicorp/raft"}, etcd}, []line{
 		{name: "propose/1", title: "one proposer", bar: "Raft with one proposer"},
 		{name: "propose/64", title: "64 proposers", bar: "Raft with 64 proposers"},
 		{name: "propose/1024", title: "1,024 proposers", bar: "Raft with 1,024 proposers"},
 	}},
-	{"raft-failures", "raft --quick", []column{ours, withTCP, dragonboat, {"hashicorp", "hashicorp/raft"}, etcd}, []line{
+	{"raft-failures", "raft --quick", []column{ours, dragonboat, {"hashicorp", "hashicorp/raft"}, etcd}, []line{
 		{name: "failover", title: "the leader is killed"},
 		{name: "failover/cut", title: "the leader goes silent"},
 		{name: "catchup/100MB", title: "catching up 100 MB"},
