@@ -98,8 +98,8 @@ func (r Role) MayConsume(topic string) bool { return r.lists(consumeList, topic,
 // MayUseGroup reports whether the role may join a consumer group, and read or commit its offsets.
 func (r Role) MayUseGroup(group string) bool { return r.lists(groupsList, group, covers) }
 
-// MayUseTransactionalID reports whether the role may produce with a transactional id, which fences whoever has used it
-// before. It may if it may use a group with that name, or if Kafka Streams makes that id for one of its groups.
+// MayUseTransactionalID reports whether the role may produce with a transactional id, which fences its previous
+// producer. It may if it may use a group with that name, or if Kafka Streams makes that id for one of its groups.
 func (r Role) MayUseTransactionalID(id string) bool { return r.lists(groupsList, id, coversID) }
 
 // MayManage reports whether the role may create, grow, change, trim and delete a topic through Kafka's protocol. That

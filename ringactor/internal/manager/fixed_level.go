@@ -25,7 +25,7 @@ func (c *metadataCache) fixLevel(ctx actor.Context, state metadata.State) bool {
 //
 // During a rolling upgrade some nodes are registered at the floor, and the previous release reads all that is written.
 // That ends with the last node. A cluster that was stopped with an even older release has no way back once its first
-// node has registered anew, because its level has then jumped to the floor. But while a node is registered at the floor,
+// node has registered again, because its level has then jumped to the floor. But while a node is registered at the floor,
 // the older registration may be a forgotten one in a cluster that is being rolled, whose way back must stay open.
 func fixedLevelOf(state metadata.State) uint32 {
 	if level := state.MinFeatureLevel(); level > featurelevel.Floor {

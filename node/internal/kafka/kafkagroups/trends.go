@@ -52,7 +52,7 @@ func hashOfTopics(names []string) uint64 {
 	return h.Sum64()
 }
 
-// after returns the trends after a review. A group begins anew if its topics have changed, because its lag then jumps.
+// after returns the trends after a review. A group's trend starts over if its topics change, because its lag then jumps.
 func (all trends) after(groups []client.KafkaGroup, standings map[string]standing, now time.Time) trends {
 	next := make(trends, len(groups))
 	for i := range groups {
