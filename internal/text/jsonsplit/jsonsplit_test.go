@@ -55,11 +55,7 @@ func compare(t *testing.T, text []byte) {
 	for value := range jsonsplit.Elements(text) {
 		got = append(got, string(value))
 	}
-	valid := json.Valid(text)
-	if jsonsplit.Valid(text) != valid {
-		t.Fatalf("%q: Valid is %v", text, !valid)
-	}
-	if !valid {
+	if !json.Valid(text) {
 		return
 	}
 	d := json.NewDecoder(bytes.NewReader(text))

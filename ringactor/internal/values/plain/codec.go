@@ -169,7 +169,7 @@ func (c *Codec) Footprint(text []byte) int {
 	if c.IsMessage() {
 		return footprint.OfJSON(reflect.Zero(c.t).Interface().(proto.Message).ProtoReflect().Descriptor(), text, maxTextDepth)
 	}
-	if c.shape == nil || !jsonsplit.Valid(text) { // package json rejects invalid JSON before it decodes anything
+	if c.shape == nil || !json.Valid(text) { // package json rejects invalid JSON before it decodes anything
 		return 0
 	}
 	return surveyOf(c.shape, text).bytes

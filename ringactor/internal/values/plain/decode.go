@@ -7,8 +7,6 @@ import (
 	"reflect"
 	"strconv"
 	"time"
-
-	"github.com/hupe1980/rivven-cluster/internal/text/jsonsplit"
 )
 
 // decoder reads what the encoder writes for the same type: known members in the order of their names, and
@@ -86,7 +84,7 @@ func (d *decoder) scalar(v reflect.Value) {
 	default:
 		text := d.anyValue()
 		n, err := strconv.ParseFloat(string(text), v.Type().Bits())
-		d.require(err == nil && jsonsplit.Valid(text))
+		d.require(err == nil && json.Valid(text))
 		v.SetFloat(n)
 		if d.exact {
 			d.scratch = appendFloat(d.scratch[:0], v)
@@ -123,7 +121,7 @@ func (d *decoder) opaque(s *shape, v reflect.Value) {
 		err := v.Addr().Interface().(*time.Time).UnmarshalJSON(text)
 		d.require(err == nil)
 	case s.isVerbatim():
-		d.require(jsonsplit.Valid(text))
+		d.require(json.Valid(text))
 		v.SetBytes(bytes.Clone(text))
 	default:
 		err := json.Unmarshal(text, v.Addr().Interface())

@@ -7,8 +7,6 @@ import (
 	"reflect"
 	"time"
 	"unicode/utf8"
-
-	"github.com/hupe1980/rivven-cluster/internal/text/jsonsplit"
 )
 
 // Package json decodes at most 10,000 levels of nesting. These limits leave room to embed a value in a workflow's
@@ -37,7 +35,7 @@ var (
 func (s *shape) isVerbatim() bool { return s.t == rawType || s.t == encodedType }
 
 func (e *encoder) opaque(s *shape, v reflect.Value) *fault {
-	if s.t == encodedType && jsonsplit.Valid(v.Bytes()) && !IsTooDeep(v.Bytes()) {
+	if s.t == encodedType && json.Valid(v.Bytes()) && !IsTooDeep(v.Bytes()) {
 		e.out = append(e.out, bytes.TrimSpace(v.Bytes())...)
 		return nil
 	}

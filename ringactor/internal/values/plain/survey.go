@@ -40,7 +40,7 @@ func checkText(s *shape, text []byte) error {
 	switch {
 	case !utf8.Valid(text):
 		return &fault{"it", "is not UTF-8"}
-	case !jsonsplit.Valid(text):
+	case !json.Valid(text):
 		return json.Unmarshal(text, new(json.RawMessage)) // only to get an error that says what is wrong
 	case IsTooDeep(text):
 		return &fault{"it", fmt.Sprintf("is nested more than %d times", maxTextDepth)}

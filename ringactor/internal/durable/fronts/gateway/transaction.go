@@ -3,6 +3,7 @@ package gateway
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"slices"
@@ -126,7 +127,7 @@ func parseSteps(body []byte) (steps []sentStep, _ *failure) {
 	if f := checkText(body); f != nil {
 		return nil, f
 	}
-	if !jsonsplit.Valid(body) {
+	if !json.Valid(body) {
 		return nil, failf(codeInvalid, "the body is no JSON")
 	}
 	top, f := membersOf(body, "steps")

@@ -39,7 +39,7 @@ func parseLine(text []byte) (*protocol.KeyRecord, error) {
 	if !utf8.Valid(text) || bytes.IndexByte(text, 0) >= 0 {
 		return nil, errors.New("it is not UTF-8: save the file in that encoding")
 	}
-	if !jsonsplit.Valid(text) {
+	if !json.Valid(text) {
 		err := json.Unmarshal(text, new(json.RawMessage)) // only to get an error that says what is wrong
 		return nil, fmt.Errorf("%w: want one whole JSON object on each line", err)
 	}
