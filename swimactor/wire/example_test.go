@@ -3,19 +3,21 @@ package wire_test
 import (
 	"fmt"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/hupe1980/rivven-cluster/swimactor/swim"
 	"github.com/hupe1980/rivven-cluster/swimactor/wire"
 )
 
 func Example() {
 	message := wire.Encode(&swim.Ping{Seq: 7, Target: 2})
-	b, err := message.MarshalVT()
+	b, err := proto.Marshal(message)
 	if err != nil {
 		fmt.Println(err)
 		return
 	}
 	received := &wire.Message{}
-	if err := received.UnmarshalVT(b); err != nil {
+	if err := proto.Unmarshal(b, received); err != nil {
 		fmt.Println(err)
 		return
 	}

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/placement"
@@ -141,9 +143,9 @@ func largeState(b testing.TB, topics, partitions int) metadata.State {
 }
 
 // digestOf computes what the records of one type add to a state's digest. Reaching the same state by commands would take minutes.
-func digestOf[R interface{ MarshalVT() ([]byte, error) }](typ byte, records []R) (digest uint64) {
+func digestOf[R proto.Message](typ byte, records []R) (digest uint64) {
 	for _, r := range records {
-		data, _ := r.MarshalVT()
+		data, _ := proto.MarshalOptions{Deterministic: true}.Marshal(r)
 		sum := sha256.Sum256(append([]byte{typ}, data...))
 		digest += binary.LittleEndian.Uint64(sum[:])
 	}
