@@ -26,7 +26,7 @@ func goroutineID() uint64 {
 }
 
 // goroutine is what the runtime prints about one, under a header such as
-// "goroutine 7 [chan receive (durable), synctest bubble 2]:".
+// "goroutine 7 [chan receive (durable), synctest bubble 2] {job: import}:". The profiler's labels follow the brackets.
 type goroutine struct {
 	id     uint64
 	state  string // "chan receive (durable)"
@@ -35,10 +35,9 @@ type goroutine struct {
 }
 
 func parseGoroutine(text string) goroutine {
-	header, _, _ := strings.Cut(text, "]:\n")
+	header, _, _ := strings.Cut(text, "]")
 	number, _, _ := strings.Cut(strings.TrimPrefix(header, "goroutine "), " ")
 	_, details, _ := strings.Cut(header, "[")
-	details, _, _ = strings.Cut(details, " labels:")
 	g := goroutine{text: text}
 	g.id, _ = strconv.ParseUint(number, 10, 64)
 	g.state, _, _ = strings.Cut(details, ",")
