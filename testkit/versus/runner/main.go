@@ -16,7 +16,7 @@ import (
 )
 
 // Known are the suites that the command line takes; one that is not registered is refused by name.
-var Known = []string{"raft", "remote", "swim", "route", "idle", "kv", "store", "query", "workflow", "topic", "kafka", "overload"}
+var Known = []string{"raft", "remote", "swim", "route", "idle", "kv", "workflow", "topic", "kafka"}
 
 // Main is the command line: the name of a suite and flags, in any order. It returns the exit code: 0, 1 where
 // something could not be measured, 2 where the command line can't be read. Limits that are not reached change
@@ -59,14 +59,11 @@ func Main(ctx context.Context, suites []Suite, args []string, stdout, stderr io.
 	}
 	printHead(notes, s, o)
 	began := time.Now()
-	var all []Row
 	err = Run(ctx, s, o, func(c Case, rows []Row) {
-		all = append(all, rows...)
 		if err := p.rows(s, c, rows); err != nil {
 			_, _ = fmt.Fprintln(stderr, "versus:", err)
 		}
 	})
-	_, _ = fmt.Fprint(notes, chart(s, all))
 	printTail(notes, time.Since(began))
 	if err != nil {
 		_, _ = fmt.Fprintln(stderr, "versus:", err)

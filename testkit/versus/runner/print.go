@@ -98,10 +98,6 @@ func verdicts(s Suite, c Case, rows []Row) []string {
 		return nil
 	}
 	var out []string
-	if own.OwnMB > 0 && c.MemoryMB > 0 {
-		out = append(out, fmt.Sprintf("%s: %s MB of own memory at the peak of the largest server (%s MB with mapped files), wanted < %s MB: %s",
-			own.System, short(own.OwnMB), short(own.ResidentMB), short(c.MemoryMB), verdict(own.OwnMB < c.MemoryMB)))
-	}
 	for _, limit := range c.Limits {
 		value, what := own.Value, own.System
 		if limit.Against != "" {

@@ -20,8 +20,6 @@ type Suite struct {
 	Close func()
 	// For and QuickFor replace the default length of a measurement, unless they are zero.
 	For, QuickFor time.Duration
-	// Axis says what the last parts of the names of the cases mean. If it is set, a chart follows the table.
-	Axis string
 	// AtDistance says where the callers are at a distance, and which settings differ there. If it is empty, the
 	// suite runs only on loopback.
 	AtDistance string
@@ -54,8 +52,6 @@ type Case struct {
 	Slow    bool // left out with Quick, unless it is asked for by name
 	// Per names what Sample.CPU is for, if that isn't one operation.
 	Per string
-	// MemoryMB is the limit for the own memory of the first system; zero if there is none.
-	MemoryMB float64
 	// LoopbackOnly leaves the case out at a distance, where its settings would be unfair.
 	LoopbackOnly bool
 	// Rounds replaces the run's number of rounds, for a case that hardly depends on the machine's speed. It may be nil.
