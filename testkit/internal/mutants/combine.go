@@ -2,10 +2,12 @@ package mutants
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"maps"
 	"os"
 	"path"
@@ -17,25 +19,25 @@ import (
 // Variable is the environment variable that chooses the mutant of a binary that holds several.
 const Variable = "TESTKIT_MUTANT"
 
-// Combine writes an overlay for a binary that holds many mutants, which saves a build for each. A function that a mutant edits is there twice, and runs in the
-// mutant's version where [Variable] names it. Mutants that edit anything but the bodies of functions are returned: each needs an overlay of its own.
-func Combine(root, dir string, all []*Mutant) (overlay string, rest []*Mutant, err error) {
+// Combine writes an overlay for a binary that holds many mutants, which saves a build for each. A function that a mutant
+// edits is there twice, and runs in the mutant's version where [Variable] names it.
+//
+// So a mutant may edit only the bodies of functions. If it needs a field, it uses mutantState instead, a sync.Map that
+// each edited package gets, with the receiver as the key.
+func Combine(root, dir string, all []*Mutant) (overlay string, err error) {
 	c := &combination{root: root, files: make(map[string]*source)}
 	for _, m := range all {
 		texts, err := m.edit(root)
 		if err != nil {
-			return "", nil, err
+			return "", err
 		}
-		ok, err := c.add(m.Name, texts)
-		if err != nil {
-			return "", nil, err
-		}
-		if !ok {
-			rest = append(rest, m)
+		for _, file := range slices.Sorted(maps.Keys(texts)) {
+			if err := c.add(m.Name, file, texts[file]); err != nil {
+				return "", fmt.Errorf("mutant %s: %s: %w", m.Name, file, err)
+			}
 		}
 	}
-	overlay, err = writeOverlay(root, dir, c.texts())
-	return overlay, rest, err
+	return writeOverlay(root, dir, c.texts())
 }
 
 type combination struct {
@@ -95,39 +97,29 @@ func parse(text string) (*parsed, error) {
 	return p, nil
 }
 
-// add adds a mutant to the combination. It returns false if the mutant edits anything but function bodies.
-func (c *combination) add(mutant string, texts map[string]string) (bool, error) {
-	var found []variant
-	var in []*source
-	for _, file := range slices.Sorted(maps.Keys(texts)) {
-		original, err := c.file(file)
-		if err != nil {
-			return false, err
-		}
-		edited, err := parse(texts[file])
-		if err != nil {
-			return false, fmt.Errorf("mutant %s: %s: %w", mutant, file, err)
-		}
-		if edited.around != original.around {
-			return false, nil
-		}
-		for _, key := range slices.Sorted(maps.Keys(edited.functions)) {
-			f, old := edited.functions[key], original.functions[key]
-			if edited.text[f.body:f.end] == original.text[old.body:old.end] {
-				continue
-			}
-			if _, ok := arguments(f.decl); !ok {
-				return false, nil
-			}
-			name := f.name + len(f.decl.Name.Name)
-			found = append(found, variant{mutant, key, edited.text[f.start:name] + suffix(mutant) + edited.text[name:f.end]})
-			in = append(in, original)
-		}
+// add adds the functions that differ in a mutant's text of a file.
+func (c *combination) add(mutant, file, text string) error {
+	original, err := c.file(file)
+	if err != nil {
+		return err
 	}
-	for i, v := range found {
-		in[i].variants = append(in[i].variants, v)
+	edited, err := parse(text)
+	if err != nil {
+		return err
 	}
-	return true, nil
+	if edited.around != original.around {
+		return errors.New("it edits more than the bodies of functions")
+	}
+	for _, key := range slices.Sorted(maps.Keys(edited.functions)) {
+		f, old := edited.functions[key], original.functions[key]
+		if edited.text[f.body:f.end] == original.text[old.body:old.end] {
+			continue
+		}
+		name := f.name + len(f.decl.Name.Name)
+		renamed := edited.text[f.start:name] + suffix(mutant) + edited.text[name:f.end]
+		original.variants = append(original.variants, variant{mutant, key, renamed})
+	}
+	return nil
 }
 
 func (c *combination) file(name string) (*source, error) {
@@ -148,28 +140,46 @@ func (c *combination) file(name string) (*source, error) {
 
 func suffix(mutant string) string { return "_" + strings.ReplaceAll(mutant, "-", "_") }
 
-// arguments returns the parameters of a function as a call passes them on, and false if some have no name.
-func arguments(d *ast.FuncDecl) (string, bool) {
-	var names []string
-	for _, field := range d.Type.Params.List {
-		if len(field.Names) == 0 {
-			return "", false
-		}
-		for _, n := range field.Names {
-			if n.Name == "_" {
-				return "", false
-			}
-			names = append(names, n.Name)
-		}
-		if _, variadic := field.Type.(*ast.Ellipsis); variadic {
-			names[len(names)-1] += "..."
-		}
+// callOf returns a call that passes a function's receiver and parameters on to its variant.
+func callOf(d *ast.FuncDecl, mutant string) string {
+	call := d.Name.Name + suffix(mutant) + "(" + strings.Join(valuesOf(d.Type.Params), ", ") + ")"
+	if d.Recv != nil {
+		call = "(" + valuesOf(d.Recv)[0] + ")." + call
 	}
-	if d.Recv != nil && (len(d.Recv.List[0].Names) == 0 || d.Recv.List[0].Names[0].Name == "_") {
-		return "", false
-	}
-	return strings.Join(names, ", "), true
+	return call
 }
+
+// valuesOf returns an expression for each parameter. The variant can't use a parameter without a name, so that gets zero.
+func valuesOf(parameters *ast.FieldList) (values []string) {
+	for _, field := range parameters.List {
+		_, isVariadic := field.Type.(*ast.Ellipsis)
+		for i := range max(len(field.Names), 1) {
+			isNamed := len(field.Names) > 0 && field.Names[i].Name != "_"
+			switch {
+			case isNamed && isVariadic:
+				values = append(values, field.Names[i].Name+"...")
+			case isNamed:
+				values = append(values, field.Names[i].Name)
+			case !isVariadic:
+				values = append(values, "*new("+types.ExprString(field.Type)+")")
+			}
+		}
+	}
+	return values
+}
+
+// switchFile is the file that each edited package gets.
+const switchFile = `package %s
+
+import (
+	"os"
+	"sync"
+)
+
+var activeMutant = os.Getenv(%q)
+
+var mutantState sync.Map
+`
 
 // texts are the files of the combination, and one more for each package, which reads the variable.
 func (c *combination) texts() map[string]string {
@@ -182,11 +192,7 @@ func (c *combination) texts() map[string]string {
 		tail := ""
 		for _, v := range f.variants {
 			d := f.functions[v.function].decl
-			list, _ := arguments(d)
-			call := d.Name.Name + suffix(v.mutant) + "(" + list + ")"
-			if d.Recv != nil {
-				call = d.Recv.List[0].Names[0].Name + "." + call
-			}
+			call := callOf(d, v.mutant)
 			if d.Type.Results != nil {
 				call = "return " + call
 			} else {
@@ -200,7 +206,7 @@ func (c *combination) texts() map[string]string {
 			text = text[:at] + insert[at] + text[at:]
 		}
 		texts[name] = text + tail
-		texts[path.Join(path.Dir(name), "active_mutant.go")] = fmt.Sprintf("package %s\n\nimport \"os\"\n\nvar activeMutant = os.Getenv(%q)\n", f.pkg, Variable)
+		texts[path.Join(path.Dir(name), "active_mutant.go")] = fmt.Sprintf(switchFile, f.pkg, Variable)
 	}
 	return texts
 }

@@ -24,9 +24,7 @@ type Mutant struct {
 	// Seeds and Budget bound the hunt; no seed begins when the time is over.
 	Seeds  int
 	Budget time.Duration
-	// Quick ones run without -mutants.all.
-	Quick bool
-	Edits []Edit
+	Edits  []Edit
 }
 
 // Edit replaces a piece of a file.
@@ -106,8 +104,6 @@ func (p *fileReader) field(text string) (err error) {
 		m.Seeds, err = strconv.Atoi(value)
 	case "budget":
 		m.Budget, err = time.ParseDuration(value)
-	case "quick":
-		m.Quick, err = strconv.ParseBool(value)
 	default:
 		err = fmt.Errorf("line %q is no field", text)
 	}
@@ -125,17 +121,7 @@ func (p *fileReader) end() error {
 	return nil
 }
 
-// Apply edits copies of the files below root, puts them into dir, and returns the overlay file for go build. Each piece must
-// occur exactly once in what the edits before it left.
-func (m *Mutant) Apply(root, dir string) (overlay string, err error) {
-	texts, err := m.edit(root)
-	if err != nil {
-		return "", err
-	}
-	return writeOverlay(root, dir, texts)
-}
-
-// edit returns the edited files.
+// edit returns the edited files below root. Each piece must occur exactly once in what the edits before it left.
 func (m *Mutant) edit(root string) (map[string]string, error) {
 	texts := make(map[string]string)
 	for _, e := range m.Edits {

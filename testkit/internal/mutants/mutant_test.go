@@ -48,7 +48,7 @@ func TestRead(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if m.Name != "small" || m.Hunt != "mixed" || len(m.CaughtBy) != 2 || m.CaughtBy[0] != "a: b" || m.Seeds != 3 || m.Budget != 10*time.Second || m.Quick {
+	if m.Name != "small" || m.Hunt != "mixed" || len(m.CaughtBy) != 2 || m.CaughtBy[0] != "a: b" || m.Seeds != 3 || m.Budget != 10*time.Second {
 		t.Errorf("read %+v", m)
 	}
 	if want := (mutants.Edit{File: "a/b.go", Search: "\treturn 1\n", Replace: "\treturn 2\n"}); len(m.Edits) != 1 || m.Edits[0] != want {
@@ -70,32 +70,32 @@ func TestReadRefusesWhatIsNotWhole(t *testing.T) {
 	}
 }
 
-func TestApply(t *testing.T) {
+func TestCombineEditsCopiesAndRefusesWhatDoesNotFit(t *testing.T) {
 	m, err := read(t, small)
 	if err != nil {
 		t.Fatal(err)
 	}
 	root, dir := t.TempDir(), t.TempDir()
 	source := filepath.Join(root, "a", "b.go")
-	write(t, source, "func f() int {\n\treturn 1\n}\n")
-	overlay, err := m.Apply(root, dir)
-	if err != nil {
+	const original = "package a\n\nfunc f() int {\n\treturn 1\n}\n"
+	write(t, source, original)
+	if _, err := mutants.Combine(root, dir, []*mutants.Mutant{m}); err != nil {
 		t.Fatal(err)
 	}
-	b, err := os.ReadFile(overlay) //nolint:gosec // just written
-	if err != nil || !strings.Contains(string(b), "b.go") {
-		t.Errorf("overlay %s, %v", b, err)
-	}
-	if b, err = os.ReadFile(filepath.Join(dir, "a_b.go")); err != nil || !strings.Contains(string(b), "return 2") { //nolint:gosec // just written
+	if b, err := os.ReadFile(filepath.Join(dir, "a_b.go")); err != nil || !strings.Contains(string(b), "return 2") {
 		t.Errorf("copy %s, %v", b, err)
 	}
-	if b, err = os.ReadFile(source); err != nil || !strings.Contains(string(b), "return 1") { //nolint:gosec // just written
+	if b, err := os.ReadFile(source); err != nil || string(b) != original {
 		t.Errorf("the source itself changed: %s, %v", b, err)
 	}
-	for _, text := range []string{"func f() int {\n\treturn 3\n}\n", "\treturn 1\n\treturn 1\n"} {
+	for text, want := range map[string]string{
+		"package a\n\nfunc f() int {\n\treturn 3\n}\n":       "mutant small no longer applies",
+		original + "\nfunc g() int {\n\treturn 1\n}\n":       "mutant small no longer applies",
+		"package a\n\nvar f = func() int {\n\treturn 1\n}\n": "mutant small: a/b.go: it edits more than the bodies of functions",
+	} {
 		write(t, source, text)
-		if _, err := m.Apply(root, dir); err == nil || !strings.Contains(err.Error(), "mutant small no longer applies") {
-			t.Errorf("a piece that is not there exactly once: error %v", err)
+		if _, err := mutants.Combine(root, dir, []*mutants.Mutant{m}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: error %v, want %q", text, err, want)
 		}
 	}
 }
@@ -119,21 +119,21 @@ func (s *sum) add(numbers ...int) {
 	}
 }
 
-func double(n int) int { return 2 * n }
+func double(n int, _ string) int { return 2 * n }
 
 func main() {
 	s := &sum{}
 	s.add(1, 2)
-	fmt.Println(double(s.total), limit)
+	fmt.Println(double(s.total, ""), limit)
 }
 `)
 	mutant := func(name, from, to string) *mutants.Mutant {
 		return &mutants.Mutant{Name: name, Edits: []mutants.Edit{{File: "main.go", Search: from, Replace: to}}}
 	}
-	all := []*mutants.Mutant{mutant("lost-number", "s.total += n", "s.total = n"), mutant("no-double", "2 * n", "n"), mutant("other-limit", "limit = 9", "limit = 8")}
-	overlay, rest, err := mutants.Combine(root, dir, all)
-	if err != nil || len(rest) != 1 || rest[0].Name != "other-limit" {
-		t.Fatalf("%v need a build of their own, %v; want the one that edits a constant", rest, err)
+	all := []*mutants.Mutant{mutant("lost-number", "s.total += n", "s.total = n"), mutant("no-double", "2 * n", "n")}
+	overlay, err := mutants.Combine(root, dir, all)
+	if err != nil {
+		t.Fatal(err)
 	}
 	binary := filepath.Join(dir, "sum.exe")                                                          // Windows needs the suffix
 	build := exec.CommandContext(t.Context(), "go", "build", "-o", binary, "-overlay", overlay, ".") //nolint:gosec // arguments of the test's own
@@ -160,38 +160,29 @@ func TestEveryMutantApplies(t *testing.T) {
 	if len(all) < 70 {
 		t.Errorf("%d mutants", len(all))
 	}
-	for _, m := range all {
-		if _, err := m.Apply(root, t.TempDir()); err != nil {
-			t.Error(err)
-		}
-	}
-	if t.Failed() {
-		return
-	}
-	overlay, rest, err := mutants.Combine(root, t.TempDir(), all)
+	overlay, err := mutants.Combine(root, t.TempDir(), all)
 	if err != nil {
+		blame(t, root, all, func(string) error { return nil })
 		t.Fatal(err)
-	}
-	if len(rest) > 8 {
-		t.Errorf("%d mutants need a build of their own: let them edit bodies of functions only", len(rest))
 	}
 	await.Medium(t) // compiling them takes seconds
 	c := newCompiler(t, root)
-	if err := c.check(overlay); err != nil { // find out which it is
-		t.Log(err)
-		rest = all
+	if err := c.check(overlay); err != nil {
+		blame(t, root, all, c.check)
+		t.Fatal(err)
 	}
-	for _, m := range rest {
-		overlay, err := m.Apply(root, t.TempDir())
-		if err == nil {
-			err = c.check(overlay)
-		}
+}
+
+// blame reports each mutant that can't be applied on its own, or whose overlay fails a check.
+func blame(t *testing.T, root string, all []*mutants.Mutant, check func(overlay string) error) {
+	t.Helper()
+	for _, m := range all {
+		overlay, err := mutants.Combine(root, t.TempDir(), []*mutants.Mutant{m})
 		if err != nil {
+			t.Error(err)
+		} else if err := check(overlay); err != nil {
 			t.Errorf("mutant %s no longer compiles, adapt it to the present code: %v", m.Name, err)
 		}
-	}
-	if !t.Failed() {
-		t.Logf("%d mutants, %d of them with a build of their own", len(all), len(rest))
 	}
 }
 

@@ -2,6 +2,8 @@ package mutants_test
 
 import (
 	"bytes"
+	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -25,25 +27,21 @@ import (
 )
 
 var (
-	allFlag    = flag.Bool("mutants.all", false, "hunt every mutant instead of the quick ones")
+	allFlag    = flag.Bool("mutants.all", false, "hunt every mutant instead of one share")
+	shareFlag  = flag.Int("mutants.share", 0, "hunt this share of the mutants, from 1 to "+strconv.Itoa(shares)+"; by default it follows the date")
 	onlyFlag   = flag.String("mutants.only", "", "hunt only mutants whose name matches this regular expression")
 	folderFlag = flag.String("mutants.folder", "", "hunt only mutants that edit a file in or below this folder, such as ringactor/topiclog")
 )
 
 const (
-	// controlSeeds is how far a hunt goes at least on the code as it is.
-	controlSeeds = 3
+	// shares is after how many days the further steps of CI have hunted every mutant.
+	shares = 28
 	// baselineSeeds is for how many seeds the traces of a mutant that was not found are compared with those of the code as it is.
-	baselineSeeds = 20
+	baselineSeeds = 10
 	// batchSeeds is how many seeds a process runs. Its processor time is known only when it has ended.
 	batchSeeds = 5
 	unlimited  = time.Duration(math.MaxInt64)
-	// Of all mutants so many percent must be found, and so many by random clusters alone.
-	wantFound, wantRandom = 90, 50
 )
-
-// randomHunts draw their clusters, workloads and faults from the seed. The others aim at one part.
-var randomHunts = []string{"random", "calls", "bank", "splits", "checkpoints", "coordination"}
 
 // brokenInvariant finds the invariant and the message of a test that saves no plan, such as a row of TestWorkloads.
 var brokenInvariant = regexp.MustCompile(`: seed 1: (.+?) at step \d+, t=\S+ (.*)`)
@@ -62,19 +60,23 @@ type found struct {
 
 // table gathers results of hunts that run side by side.
 type table struct {
+	binaries map[string]func() (string, error) // by package: builds its tests with all chosen mutants, once
+
 	mu       sync.Mutex
 	rows     []string
 	found    int
-	random   int
-	missed   []string
-	far      map[string]int               // seeds by hunt
 	baseline map[string]map[uint64]uint64 // traces of the code as it is, by hunt and seed
-	combined map[string]string            // by package, a binary that holds most mutants, and the code as it is
-	apart    map[string]bool              // mutants that need a binary of their own
+	controls map[control]func() found     // each runs once
 }
 
-// TestMutants hunts known bugs, each within its budget. Nine of ten must be found, by an invariant that speaks of them, and half by random clusters; where
-// only some are chosen, all of them must be. The same hunts find nothing in the code as it is.
+// control is a seed of a hunt that has caught a mutant. It must pass on the code as it is.
+type control struct {
+	hunt string
+	seed uint64
+}
+
+// TestMutants hunts known bugs. Each must be caught within its budget, by the test and an invariant that it names, with
+// a seed that passes on the code as it is.
 func TestMutants(t *testing.T) {
 	await.Long(t)
 	root, err := filepath.Abs(filepath.Join("..", "..", ".."))
@@ -82,61 +84,79 @@ func TestMutants(t *testing.T) {
 		t.Fatal(err)
 	}
 	chosen := choose(t)
-	results := &table{far: make(map[string]int), baseline: make(map[string]map[uint64]uint64), apart: make(map[string]bool)}
-	overlay, apart, err := mutants.Combine(root, t.TempDir(), chosen)
+	overlay, err := mutants.Combine(root, t.TempDir(), chosen)
 	if err != nil {
 		t.Fatal(err)
 	}
-	results.combined = make(map[string]string)
-	for _, m := range chosen {
-		if pkg := packageOf(m.Hunt); results.combined[pkg] == "" {
-			results.combined[pkg] = build(t, root, pkg, overlay)
-		}
+	results := &table{
+		binaries: make(map[string]func() (string, error)),
+		baseline: make(map[string]map[uint64]uint64),
+		controls: make(map[control]func() found),
 	}
-	for _, m := range apart {
-		results.apart[m.Name] = true
+	for _, m := range chosen {
+		if pkg := packageOf(m.Hunt); results.binaries[pkg] == nil {
+			binary := filepath.Join(t.TempDir(), "hunt.test")
+			results.binaries[pkg] = sync.OnceValues(func() (string, error) { return binary, build(t.Context(), root, pkg, overlay, binary) })
+		}
 	}
 	t.Run("hunt", func(t *testing.T) {
 		for _, m := range chosen {
 			t.Run(m.Name, func(t *testing.T) {
 				t.Parallel()
-				results.hunt(t, root, m)
+				results.hunt(t, m)
 			})
 		}
 	})
 	slices.Sort(results.rows)
 	t.Logf("%-38s %-34s %6s %8s  %s\n%s", "mutant", "caught by", "seeds", "seconds", "what it breaks", strings.Join(results.rows, "\n"))
-	t.Logf("found %d/%d, %d of them by random clusters", results.found, len(chosen), results.random)
-	slices.Sort(results.missed)
-	switch all := *allFlag && len(chosen) == len(readAll(t)); {
-	case all && 100*results.found < wantFound*len(chosen), !all && len(results.missed) > 0:
-		t.Errorf("not found: %s", strings.Join(results.missed, ", "))
-	case all && 100*results.random < wantRandom*len(chosen):
-		t.Errorf("random clusters found %d of %d mutants, want %d %%", results.random, len(chosen), wantRandom)
-	case len(results.missed) > 0:
-		t.Logf("not found: %s", strings.Join(results.missed, ", "))
-	}
-	if !t.Failed() {
-		results.control(t)
-	}
+	t.Logf("found %d of %d", results.found, len(chosen))
 }
 
+// choose returns the mutants that the flags select, or else today's share.
 func choose(t *testing.T) []*mutants.Mutant {
 	t.Helper()
 	only, err := regexp.Compile(*onlyFlag)
 	if err != nil {
 		t.Fatalf("-mutants.only: %v", err)
 	}
-	var chosen []*mutants.Mutant
-	for _, m := range readAll(t) {
-		if only.MatchString(m.Name) && editsFolder(m, *folderFlag) && (m.Quick || *allFlag || *onlyFlag != "" || *folderFlag != "") {
-			chosen = append(chosen, m)
-		}
+	chosen := readAll(t)
+	if *shareFlag < 0 || *shareFlag > shares {
+		t.Fatalf("-mutants.share is %d, want 1 to %d", *shareFlag, shares)
 	}
+	if *shareFlag != 0 || !*allFlag && *onlyFlag == "" && *folderFlag == "" {
+		today := int(time.Now().Unix()/(24*60*60))%shares + 1
+		share := cmp.Or(*shareFlag, today)
+		t.Logf("hunting with -mutants.share=%d", share)
+		chosen = shareOf(chosen, share)
+	}
+	chosen = slices.DeleteFunc(chosen, func(m *mutants.Mutant) bool { return !only.MatchString(m.Name) || !editsFolder(m, *folderFlag) })
 	if len(chosen) == 0 {
 		t.Fatalf("no mutant has a name that matches %q and edits the folder %q", *onlyFlag, filepath.Clean(*folderFlag))
 	}
 	return chosen
+}
+
+// shareOf returns one of the shares, which count from 1. Mutants with the same hunt stay together, so a share needs few builds.
+func shareOf(all []*mutants.Mutant, share int) []*mutants.Mutant {
+	sorted := slices.SortedStableFunc(slices.Values(all), func(a, b *mutants.Mutant) int {
+		return cmp.Or(cmp.Compare(packageOf(a.Hunt), packageOf(b.Hunt)), cmp.Compare(a.Hunt, b.Hunt))
+	})
+	return sorted[(share-1)*len(all)/shares : share*len(all)/shares]
+}
+
+func TestTheSharesContainEachMutantOnce(t *testing.T) {
+	all := readAll(t)
+	times := make(map[string]int)
+	for share := range shares {
+		for _, m := range shareOf(all, share+1) {
+			times[m.Name]++
+		}
+	}
+	for _, m := range all {
+		if times[m.Name] != 1 {
+			t.Errorf("%s is in %d shares", m.Name, times[m.Name])
+		}
+	}
 }
 
 func editsFolder(m *mutants.Mutant, folder string) bool {
@@ -153,43 +173,53 @@ func TestAFolderChoosesItsMutants(t *testing.T) {
 	}
 }
 
-func (r *table) hunt(t *testing.T, root string, m *mutants.Mutant) {
-	binary, active := r.combined[packageOf(m.Hunt)], m.Name
-	if r.apart[m.Name] {
-		overlay, err := m.Apply(root, t.TempDir())
-		if err != nil {
-			t.Fatal(err)
-		}
-		binary, active = build(t, root, packageOf(m.Hunt), overlay), ""
+func (r *table) hunt(t *testing.T, m *mutants.Mutant) {
+	binary, err := r.binaries[packageOf(m.Hunt)]()
+	if err != nil {
+		t.Fatal(err)
 	}
-	f := run(t, binary, active, m.Hunt, m.Seeds, m.Budget)
-	r.mu.Lock()
-	defer r.mu.Unlock()
+	f := run(t, binary, m.Name, m.Hunt, m.Seeds, m.Budget)
 	caught, seeds := f.Invariant, strconv.FormatUint(f.Seed, 10)
 	switch {
 	case f.Invariant == "":
 		caught, seeds = "NOT FOUND", ">"+strconv.Itoa(len(f.traces))
-		r.missed = append(r.missed, m.Name)
-		t.Logf("not found by hunt %s within %d seeds and %v: %s", m.Hunt, len(f.traces), f.took.Round(time.Second), r.compare(t, m.Hunt, f.traces))
+		t.Errorf("not found by hunt %s within %d seeds and %v: %s", m.Hunt, len(f.traces), f.took.Round(time.Second), r.compare(t, binary, m.Hunt, f.traces))
 	case !slices.Contains(m.CaughtBy, f.Invariant):
-		r.missed = append(r.missed, m.Name)
-		t.Logf("caught by %q, which says nothing of it (want one of %q): %s", f.Invariant, m.CaughtBy, f.Message)
+		t.Errorf("seed %d: caught by %q, which says nothing of it (want one of %q): %s", f.Seed, f.Invariant, m.CaughtBy, f.Message)
 	default:
-		r.found++
-		if slices.Contains(randomHunts, m.Hunt) {
-			r.random++
+		t.Logf("seed %d, after %.1f s: %s: %.300s", f.Seed, f.took.Seconds(), f.Invariant, f.Message)
+		if plain := r.runControl(t, binary, control{m.Hunt, f.Seed}); plain.Invariant != "" {
+			t.Errorf("hunt %s also finds %q in the code as it is: %s", m.Hunt, plain.Invariant, plain.Message)
 		}
-		r.far[m.Hunt] = max(r.far[m.Hunt], int(f.Seed)) //nolint:gosec // seeds are counted from 1
-		t.Logf("seed %d: %s: %.300s", f.Seed, f.Invariant, f.Message)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !t.Failed() {
+		r.found++
 	}
 	r.rows = append(r.rows, fmt.Sprintf("%-38s %-34s %6s %8.1f  %s", m.Name, caught, seeds, f.took.Seconds(), m.Breaks))
 }
 
-// compare says whether the edited lines made a difference to any seed.
-func (r *table) compare(t *testing.T, hunt string, traces map[uint64]uint64) string {
+// runControl runs a seed on the code as it is, unless another mutant's hunt has done that.
+func (r *table) runControl(t *testing.T, binary string, c control) found {
 	t.Helper()
+	r.mu.Lock()
+	once := r.controls[c]
+	if once == nil {
+		once = sync.OnceValue(func() found { return runBatch(t, binary, "", c.hunt, int(c.seed), 1) })
+		r.controls[c] = once
+	}
+	r.mu.Unlock()
+	return once()
+}
+
+// compare says whether the edited lines made a difference to any seed.
+func (r *table) compare(t *testing.T, binary, hunt string, traces map[uint64]uint64) string {
+	t.Helper()
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	if r.baseline[hunt] == nil {
-		r.baseline[hunt] = run(t, r.combined[packageOf(hunt)], "", hunt, baselineSeeds, unlimited).traces
+		r.baseline[hunt] = run(t, binary, "", hunt, min(baselineSeeds, len(traces)), unlimited).traces
 	}
 	same, differ := 0, 0
 	for seed, hash := range r.baseline[hunt] {
@@ -206,42 +236,18 @@ func (r *table) compare(t *testing.T, hunt string, traces map[uint64]uint64) str
 	return fmt.Sprintf("its line mattered in %d of %d seeds, and no invariant noticed", differ, same+differ)
 }
 
-// control runs the hunts as far as the mutants needed them, on the code as it is.
-func (r *table) control(t *testing.T) {
-	t.Helper()
-	t.Run("control", func(t *testing.T) {
-		for hunt, seeds := range r.far {
-			t.Run(hunt, func(t *testing.T) {
-				t.Parallel()
-				seeds = max(seeds, controlSeeds)
-				f := run(t, r.combined[packageOf(hunt)], "", hunt, seeds, unlimited)
-				if f.Invariant != "" {
-					t.Fatalf("hunt %s finds %q in the code as it is, seed %d: %s", hunt, f.Invariant, f.Seed, f.Message)
-				}
-				t.Logf("%d seeds pass in %.1f s", seeds, f.took.Seconds())
-			})
-		}
-	})
-}
-
 // build compiles the tests of a package.
-func build(t *testing.T, root, pkg, overlay string) string {
-	t.Helper()
-	binary := filepath.Join(t.TempDir(), "testkit.test")
-	args := []string{"test", "-c", "-vet=off", "-tags=long", "-ldflags=-w", "-o", binary}
-	if overlay != "" {
-		args = append(args, "-overlay", overlay)
-	}
-	cmd := exec.CommandContext(t.Context(), "go", append(args, pkg)...) //nolint:gosec // arguments of the test's own
+func build(ctx context.Context, root, pkg, overlay, binary string) error {
+	cmd := exec.CommandContext(ctx, "go", "test", "-c", "-vet=off", "-tags=long", "-ldflags=-w", "-o", binary, "-overlay", overlay, pkg)
 	cmd.Dir = root
 	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("go test -c: %v\n%s", err, out)
+		return fmt.Errorf("go test -c %s: %w\n%s", pkg, err, out)
 	}
-	return binary
+	return nil
 }
 
 // run hunts until a seed fails or the budget of processor time is used up, so the result doesn't depend on what else the machine does. active is the mutant,
-// empty for none or where the binary has only one.
+// or empty for none.
 func run(t *testing.T, binary, active, hunt string, seeds int, budget time.Duration) found {
 	t.Helper()
 	all := found{traces: make(map[uint64]uint64)}
@@ -281,7 +287,7 @@ func runBatch(t *testing.T, binary, active, hunt string, first, seeds int) (f fo
 		args = append(args, "-testkit.seed="+strconv.Itoa(first), "-testkit.seeds="+strconv.Itoa(seeds), "-testkit.shrink=false", "-testkit.report=seeds")
 	}
 	cmd := exec.CommandContext(t.Context(), binary, args...) //nolint:gosec // a binary that was just built
-	cmd.Dir, cmd.Env = dir, append(os.Environ(), mutants.Variable+"="+active)
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), mutants.Variable+"="+active, "GOGC=400")
 	out, err := cmd.CombinedOutput()
 	f.took, f.traces = cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime(), readTraces(t, filepath.Join(dir, "seeds"))
 	if !bytes.Contains(out, []byte("=== RUN   "+testOf(hunt)+"\n")) {
