@@ -105,6 +105,35 @@ func TestPowerCutAtEveryCallWhileTheRingGrowsAndShrinks(t *testing.T) {
 	}
 }
 
+// A grown journal is removed when its logs are idle. The next one must inherit nothing from it, or a busy log overwrites
+// the only copy of a quiet log's event.
+func TestSecondJournalKeepsAQuietLogsEvent(t *testing.T) {
+	for _, writes := range []int{2, 10, 20, 40} {
+		t.Run(fmt.Sprint(writes), func(t *testing.T) {
+			r := newResizeRun(t, lost, 0)
+			r.disk.left = -1
+			for step := range busySteps {
+				must(t, r.step(step))
+			}
+			for _, l := range r.logs {
+				l.UseJournal(nil)
+				_, err := l.Settle(t.Context(), 0)
+				must(t, err)
+				l.UseJournal(r.owner)
+			}
+			if phase := r.logs[0].sharing.journal.phase; phase != journalAbsent {
+				t.Fatalf("the first journal is still in phase %d", phase)
+			}
+			must(t, r.step(1)) // the quiet log
+			for step := range writes {
+				must(t, r.step(busySteps+step))
+			}
+			r.restart()
+			must(t, r.openAll()) // it compares the logs with what was acknowledged
+		})
+	}
+}
+
 // fullJournal is a process whose disk has room for everything but a longer journal.
 type fullJournal struct {
 	process
