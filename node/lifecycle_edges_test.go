@@ -49,7 +49,7 @@ func TestReloadReportsThatItResetsTheLogLevel(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, 1)
 	level := zap.NewAtomicLevel()
-	n := f.start(0, node.WithLogControl(level, nil))
+	n := f.start(0, node.WithLogControl(level))
 	level.SetLevel(zap.DebugLevel) // as the admin API does
 	if changed, _, err := n.Reload(n.Config()); !slices.Equal(changed, []string{"log.level"}) {
 		t.Errorf("the level is now %v, and Reload reports %q, %v", level, changed, err)

@@ -145,7 +145,7 @@ func TestUsersDataReachesOnlyThoseWhoMayReadStates(t *testing.T) {
 	traces := sdktrace.NewTracerProvider(sdktrace.WithSyncer(spans))
 	log := zap.New(zapcore.NewCore(zapcore.NewJSONEncoder(zap.NewProductionEncoderConfig()), zapcore.AddSync(logged), level))
 	n, err := f.tryStart(cfg, node.WithKinds(slices.Collect(maps.Values(kinds))...), node.WithTracerProvider(traces),
-		node.WithLogger(log), node.WithLogControl(level, func() []byte { return []byte(logged.String()) }))
+		node.WithLogger(log), node.WithLogControl(level))
 	if err != nil {
 		t.Fatal(err)
 	}

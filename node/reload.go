@@ -12,8 +12,8 @@ import (
 )
 
 // WithLogControl lets the admin API and [Node.Reload] change the level of the log, and adds the node's recent lines to debug bundles.
-// The node keeps these lines itself and leaves users' data out of them. It ignores the second argument, so pass nil.
-func WithLogControl(level zap.AtomicLevel, _ func() []byte) Option {
+// The node keeps these lines itself and leaves users' data out of them.
+func WithLogControl(level zap.AtomicLevel) Option {
 	return func(o *options) { o.logLevel = &level }
 }
 

@@ -18,7 +18,7 @@ func TestReload(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, 1)
 	level := zap.NewAtomicLevel()
-	n := f.start(0, node.WithLogControl(level, nil))
+	n := f.start(0, node.WithLogControl(level))
 	f.ready(n)
 	c, err := client.New(client.Config{Addresses: []string{n.AdminAddress()}})
 	if err != nil {

@@ -199,9 +199,6 @@ func (a *accounting) announce(step *wire.Step, to uint64) *wire.Step {
 		a.account.WakeBelow(level)
 	}
 	step.BudgetLevel, step.Short = uint32(level), a.account.Short()
-	if step.OnlyDiskFull = level == budget.Below && a.ledger.DiskFull(); step.OnlyDiskFull {
-		step.BudgetLevel = uint32(budget.Full)
-	}
 	step.Spared = a.room.short[to] != 0 && a.group.isLeader() && a.account.MajorityHasRoom()
 	a.room.announced = a.room.announced || step.Short
 	return step
@@ -225,7 +222,7 @@ func (a *accounting) announceRoom(ctx actor.Context, n *network) {
 // hear notes how full the sender and its node are.
 func (a *accounting) hear(n *network, peer *actors.PeerInfo, s *wire.Step) {
 	level := budget.Level(s.GetBudgetLevel())
-	if s.GetOnlyDiskFull() {
+	if s.GetOnlyDiskFull() { // from a node of 0.13
 		level = budget.Below
 	}
 	if level > budget.Below || a.ledger.PeersFull() {

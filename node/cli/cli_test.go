@@ -96,8 +96,8 @@ func newStandIn() *standIn {
 	s.answer("DELETE /v1/members/2", 409, client.Error{Code: client.CodeRefused, Message: "node 2 runs"})
 	s.answer("GET /v1/kinds", 200, client.Kinds{Kinds: []client.KindStatus{cart}})
 	s.answer("GET /v1/kinds/cart", 200, client.Kind{KindStatus: cart, PartitionList: []client.KindPartition{
-		{Partition: 0, Leader: 1, Replicas: []uint64{1, 2, 4}, Voters: []uint64{1, 2, 3}, Moving: true, Reason: "node drains"},
-		{Partition: 1, Replicas: []uint64{1, 2, 3}, Down: []uint64{2, 3}},
+		{Partition: 0, Leader: 1, Replicas: []uint64{1, 2, 4}, Voters: []uint64{1, 2, 3}, Moving: true, Reason: "node drains", State: client.GroupUnknown},
+		{Partition: 1, Replicas: []uint64{1, 2, 3}, Down: []uint64{2, 3}, State: client.GroupUnknown},
 	}})
 	s.HandleFunc("GET /v1/plan", func(w http.ResponseWriter, r *http.Request) {
 		plan := client.Plan{Moves: []client.ReplicaMove{}}

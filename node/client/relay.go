@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"strings"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/pacing/realtime"
@@ -191,9 +190,8 @@ func (r *relaying) ask(ctx context.Context, node int) (*relay.Answer, *Error) {
 	if failure != nil && failure.Code == CodeUnknownOutcome && !sent.write {
 		failure.Code, failure.Reason, failure.Message = CodeUnavailable, "", "a partition of kind "+r.request.Kind+" has not answered"
 	}
-	if failure != nil && lacksRelay(failure) { // "not found" would say that a run doesn't exist
-		failure.Code, failure.Cause = CodeUnavailable, errUnknownRoute
-		failure.Message = fmt.Sprintf("the node at %s takes no calls from ringactor.Via, so it probably runs an older version: upgrade it", r.bases[node].Host)
+	if failure != nil && errors.Is(failure, errUnknownRoute) { // "not found" would say that a run doesn't exist
+		failure.Code = CodeUnavailable
 	}
 	return answer, failure
 }
@@ -206,12 +204,6 @@ func relayOperation(route relay.Route) operation.Of[*relay.Request, *relay.Answe
 		return Operations.RelayEvents()
 	}
 	return Operations.RelayStates()
-}
-
-// lacksRelay reports whether the node doesn't know the route. It tells only admins so, and asks others for that role,
-// which these routes never need.
-func lacksRelay(e *Error) bool {
-	return errors.Is(e, errUnknownRoute) || e.Code == CodeForbidden && strings.Contains(e.Message, " needs the role admin")
 }
 
 // note records a failed attempt.

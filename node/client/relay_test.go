@@ -30,22 +30,16 @@ func failingFor(code client.Code, reason string) http.HandlerFunc {
 	}
 }
 
-// These are the answers of release 0.4 to an admin, and to any other role.
-func oldForAdmins(w http.ResponseWriter, r *http.Request) {
+func lackingTheRoute(w http.ResponseWriter, r *http.Request) {
 	answer(w, 404, fmt.Sprintf(`{"code":"not_found","message":"no such path: %s"}`, r.URL.Path))
 }
 
-func oldForCallers(w http.ResponseWriter, r *http.Request) {
-	answer(w, 403, fmt.Sprintf(`{"code":"forbidden","message":"web has the role caller:account, and POST %s needs the role admin"}`, r.URL.Path))
-}
-
-func TestViaSaysThatNodesAreTooOld(t *testing.T) {
-	for _, old := range []http.HandlerFunc{oldForAdmins, oldForCallers} {
-		failsByName(t, sendVia(t.Context(), connect(t, serve(t, old).URL), accounts.Kind), ringactor.ErrUnavailable, "older version")
-		is(t, sendVia(t.Context(), connect(t, serve(t, inTurn(cut, old)).URL), accounts.Kind), ringactor.ErrUnknownOutcome)
-		restarting := serve(t, inTurn(cut, func(w http.ResponseWriter, _ *http.Request) { answer(w, 200, `{}`) }))
-		is(t, errorOf(byOwner.Lookup(t.Context(), ringactor.Via(connect(t, serve(t, old).URL, restarting.URL)), "Zed")), nil)
-	}
+func TestViaTakesNoUnknownRouteForAMissingKey(t *testing.T) {
+	lacking := serve(t, lackingTheRoute).URL
+	failsByName(t, sendVia(t.Context(), connect(t, lacking), accounts.Kind), ringactor.ErrUnavailable, "doesn't know POST")
+	is(t, sendVia(t.Context(), connect(t, serve(t, inTurn(cut, lackingTheRoute)).URL), accounts.Kind), ringactor.ErrUnknownOutcome)
+	restarting := serve(t, inTurn(cut, func(w http.ResponseWriter, _ *http.Request) { answer(w, 200, `{}`) }))
+	is(t, errorOf(byOwner.Lookup(t.Context(), ringactor.Via(connect(t, lacking, restarting.URL)), "Zed")), nil)
 }
 
 func sendVia(ctx context.Context, c *client.Client, k ringactor.Kind, options ...ringactor.RequestOption) error {

@@ -21,7 +21,7 @@ type checkpoints struct {
 
 // onDisk returns the machine if it takes checkpoints in place of snapshots.
 func (a *applier) onDisk() stored.Machine {
-	if m, ok := a.machine.(stored.Machine); ok && (a.checkpoints.base != nil || a.checkpoints.handle.Enabled()) {
+	if m, ok := a.machine.(stored.Machine); ok && a.checkpoints.handle != nil {
 		return m
 	}
 	return nil

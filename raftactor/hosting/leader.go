@@ -183,7 +183,7 @@ func (h *host) probe(ctx actor.Context, r *replica, p *consensus.Peer, then func
 		case err != nil || !ok:
 			r.waits = fmt.Sprintf("node %d doesn't answer: %v", p.GetNodeId(), err)
 			h.avoid(r, p, avoidFor)
-		case !answer.GetRuns() && r != h.metadata: // earlier versions know no replica of the metadata
+		case !answer.GetRuns():
 			r.waits = fmt.Sprintf("node %d doesn't run its replica: %.200s", p.GetNodeId(), answer.GetReason())
 			h.avoid(r, p, h.cfg.Interval)
 		default:

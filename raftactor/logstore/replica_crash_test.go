@@ -46,11 +46,17 @@ type soleReplica struct {
 	probe   *world.Probe
 	group   *actor.PID
 	states  *checkpoint.Store
+	onDisk  bool
 	replica durable.Replica
 	stepped func() // called after each turn of an actor
 }
 
-func (r *soleReplica) Checkpoints() *checkpoint.Store { return r.states }
+func (r *soleReplica) Checkpoints() *checkpoint.Store {
+	if !r.onDisk {
+		return nil
+	}
+	return r.states
+}
 
 // waitingStore completes each write before Submit returns, so that the world has one goroutine.
 type waitingStore struct {
@@ -71,7 +77,7 @@ func (s *waitingStore) Submit(batch []logstore.GroupWrite, seq uint64) {
 
 // startReplica runs a replica on an open log. Without onDisk it is like that of an old release.
 func startReplica(dir string, log logstore.Store, onDisk bool) (*soleReplica, error) {
-	r := &soleReplica{world: world.New(world.Config{Seed: 1}), stepped: func() {}}
+	r := &soleReplica{world: world.New(world.Config{Seed: 1}), onDisk: onDisk, stepped: func() {}}
 	dir = filepath.Join(dir, "snapshots")
 	files, err := snapshots.OpenDirectory(dir)
 	disk, diskErr := statefile.OpenDisk(filepath.Join(dir, "state.d"), log.Groups(), 32<<10, actors.NoMetrics)
@@ -80,9 +86,6 @@ func startReplica(dir string, log logstore.Store, onDisk bool) (*soleReplica, er
 	}
 	disk.Shrink()
 	r.Files, r.states = files, checkpoint.New(disk, r.replica.NewMachine().(stored.Exporter), actors.NoMetrics)
-	if onDisk {
-		r.states.Enable()
-	}
 	host := r.world.NewHost("node:1")
 	system := host.Boot(actors.WithLogger(zap.NewNop()))
 	spawn := func(props *actor.Props) *actor.PID { return system.Root.Spawn(props) }

@@ -97,16 +97,16 @@ type Step struct {
 	State *StateDigest `protobuf:"bytes,8,opt,name=state,proto3" json:"state,omitempty"`
 	// The sender's data is damaged: it asks its leader for a new snapshot.
 	Rebuild bool `protobuf:"varint,9,opt,name=rebuild,proto3" json:"rebuild,omitempty"`
-	// The sender is no voter, but the receiver has asked for its vote. Earlier versions ignore it.
+	// The sender is no voter, but the receiver has asked for its vote.
 	Committed *Committed `protobuf:"bytes,10,opt,name=committed,proto3" json:"committed,omitempty"`
 	// 1 if the sender's node is at its budget for state, 2 if it is an
-	// eighth above it. Earlier versions ignore it.
+	// eighth above it.
 	BudgetLevel uint32 `protobuf:"varint,20,opt,name=budget_level,json=budgetLevel,proto3" json:"budget_level,omitempty"`
-	// The sender's replica is short of room: its disk is nearly full, or it can't write its state. Earlier versions ignore it.
+	// The sender's replica is short of room: its disk is nearly full, or it can't write its state.
 	Short bool `protobuf:"varint,21,opt,name=short,proto3" json:"short,omitempty"`
 	// The sender leads, and has a majority with room without the receiver, which is short of it.
 	Spared bool `protobuf:"varint,22,opt,name=spared,proto3" json:"spared,omitempty"`
-	// budget_level is 1 only for the sake of earlier versions, which learn of a full disk in that way.
+	// Release 0.13 sets this with a false budget_level of 1 if its disk is full. Later releases only read it.
 	OnlyDiskFull  bool `protobuf:"varint,23,opt,name=only_disk_full,json=onlyDiskFull,proto3" json:"only_disk_full,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -81,9 +81,6 @@ func (h *Handle) locked(f func(*group) error) error {
 	return f(g)
 }
 
-// Enabled reports whether a group without a checkpoint may write one. h may be nil.
-func (h *Handle) Enabled() bool { return h != nil && h.group.store.enabled.Load() }
-
 // Err returns a *logbase.DamageError once damage was found in the file. h may be nil.
 func (h *Handle) Err() error {
 	if h == nil {

@@ -62,7 +62,7 @@ func (h *Handle) NoteImports() {
 // can't run until it has imported that one, so a later and smaller one wouldn't help it.
 func CheckRoom(files Snapshots, ref *logbase.SnapshotRef) error {
 	s := Of(files)
-	if s == nil || !s.enabled.Load() {
+	if s == nil {
 		return nil
 	}
 	s.mu.Lock()

@@ -25,7 +25,6 @@ type Store struct {
 	export stored.Exporter
 	meter  meters
 
-	enabled atomic.Bool
 	largest atomic.Uint64 // the highest Size.Records at the last Tend
 	records atomic.Uint64 // their sum
 
@@ -89,16 +88,6 @@ func Of(files Snapshots) *Store {
 		return h.Checkpoints()
 	}
 	return nil
-}
-
-// Enable lets groups that have no checkpoint begin with them. Older versions can't read one, so it
-// is called when no node may go back to such a version.
-func (s *Store) Enable() {
-	if !s.enabled.Swap(true) {
-		for _, g := range s.all() {
-			g.wakeOwner()
-		}
-	}
 }
 
 func (s *Store) all() []*group {

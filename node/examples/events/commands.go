@@ -205,9 +205,9 @@ func send(method, broker string, r request) (a answer, _ error) {
 	case res.StatusCode != http.StatusOK || res.Header["End"] == nil:
 		return a, fmt.Errorf("%s answers %s: %.999s", broker, res.Status, bytes.TrimSpace(a.lines))
 	}
-	a.partitions, _ = strconv.Atoi(res.Header.Get("Partitions")) // an older node doesn't send it
-	var badNext, badEnd error
+	var badCount, badNext, badEnd error
+	a.partitions, badCount = strconv.Atoi(res.Header.Get("Partitions"))
 	a.next, badNext = topiclog.ParseCursor(res.Header.Get("Next"))
 	a.end, badEnd = topiclog.ParseCursor(res.Header.Get("End"))
-	return a, cmp.Or(badNext, badEnd)
+	return a, cmp.Or(badCount, badNext, badEnd)
 }

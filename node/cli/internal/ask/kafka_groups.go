@@ -20,12 +20,9 @@ func kafkaFlag(c *cobra.Command) *bool {
 	return c.Flags().Bool("kafka", false, "NAME is a group of Kafka's clients, even if a consumer\nhas the same name")
 }
 
-// kafkaGroups returns none if the node is too old to have any.
 func kafkaGroups(ctx context.Context, c *client.Client) ([]client.KafkaGroup, error) {
 	list, err := c.KafkaGroups(ctx)
-	if errors.Is(err, client.CodeNotFound) {
-		return nil, nil
-	} else if err != nil {
+	if err != nil {
 		return nil, err
 	}
 	return list.Groups, nil

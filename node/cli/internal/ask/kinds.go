@@ -99,8 +99,7 @@ func countsCell(c client.GroupCounts) command.Cell {
 }
 
 func groupCell(p client.KindPartition) command.Cell {
-	state := cmp.Or(p.State, client.GroupUnknown) // earlier versions report none
-	return command.Cell{Text: strings.TrimSuffix(string(state)+": "+p.Detail, ": "), Color: groupColor(state)}
+	return command.Cell{Text: strings.TrimSuffix(string(p.State)+": "+p.Detail, ": "), Color: groupColor(p.State)}
 }
 
 func (a kindCommands) describe(o *command.Connection) *cobra.Command {

@@ -29,11 +29,9 @@ type listedTopics struct {
 	Logs *client.Logs `json:"logs,omitempty"`
 }
 
-// warnOfMissingLogs lets a command go on without the figures of logs. An older node has no route for them.
+// warnOfMissingLogs lets a command go on without the figures of logs.
 func (a topicCommands) warnOfMissingLogs(err error) {
-	if !errors.Is(err, client.CodeNotFound) {
-		_, _ = fmt.Fprintln(a.Err, "warning: the sizes of logs are unknown:", command.Escape(err.Error()))
-	}
+	_, _ = fmt.Fprintln(a.Err, "warning: the sizes of logs are unknown:", command.Escape(err.Error()))
 }
 
 // logOf returns nil if no node reports a log of the topic.

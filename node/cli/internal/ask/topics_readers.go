@@ -2,7 +2,6 @@ package ask
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -39,14 +38,12 @@ func (a topicCommands) readersOf(ctx context.Context, c *client.Client, topic st
 	defer cancel()
 	r := &readers{warnings: a.Err}
 	list, err := c.Consumers(ctx)
-	switch {
-	case errors.Is(err, client.CodeNotFound): // an older node has no consumers
-	case err != nil:
+	if err != nil {
 		r.doubt("whether consumers have handled the events: %s", command.Escape(err.Error()))
-	default:
-		r.addConsumers(ctx, c, topic, list.Consumers)
-		r.addGroups(ctx, c, topic)
+		return r
 	}
+	r.addConsumers(ctx, c, topic, list.Consumers)
+	r.addGroups(ctx, c, topic)
 	return r
 }
 

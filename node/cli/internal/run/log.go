@@ -44,7 +44,7 @@ func newLogger(cfg config.Log, w io.Writer, others ...zapcore.Core) (*nodeLog, e
 }
 
 // control lets the node change the level, and add its recent lines to debug bundles.
-func (l *nodeLog) control() node.Option { return node.WithLogControl(l.level, nil) }
+func (l *nodeLog) control() node.Option { return node.WithLogControl(l.level) }
 
 // newSlog returns a logger of the standard library that writes to core, without stack traces.
 func newSlog(core zapcore.Core, name string) *slog.Logger {

@@ -77,7 +77,6 @@ func (p *Point) withBench(ctx context.Context, use func(*bench) error) (err erro
 		return err
 	}
 	b.store, b.metadata = files.Checkpoints(), machine.State()
-	b.store.Enable()
 	return errors.Join(use(b), b.store.Close())
 }
 

@@ -158,14 +158,14 @@ func (c *checkup) receive(ctx actor.Context, in *actors.Inbound) {
 		t := c.judge.Testify(in.Peer.NodeID)
 		c.send(ctx, actors.Datagram, in.Peer.NodeID, &Testimony{
 			LatenessUs: micros(t.Lateness), UsedUs: micros(t.Used), SyncTimeUs: micros(t.SyncTime), Written: t.Written,
-			RoundTripUs: micros(t.RoundTrip), Sent: t.Sent, Lost: t.Lost, Calls: t.Calls,
+			RoundTripUs: micros(t.RoundTrip), Sent: t.Sent, Lost: t.Lost, Calls: new(t.Calls),
 			LogSyncTimeUs: micros(t.Logs.SyncTime), LogSyncs: t.Logs.Syncs, LogWritten: t.Logs.Written,
 		})
 		c.probe(ctx, m.GetProbe())
 	case *Testimony:
 		c.judge.Hear(slowness.Testimony{
 			Witness: in.Peer.NodeID, Lateness: duration(m.GetLatenessUs()), Used: duration(m.GetUsedUs()), SyncTime: duration(m.GetSyncTimeUs()),
-			Written: m.GetWritten(), RoundTrip: duration(m.GetRoundTripUs()), Sent: m.GetSent(), Lost: m.GetLost(), Calls: m.Calls,
+			Written: m.GetWritten(), RoundTrip: duration(m.GetRoundTripUs()), Sent: m.GetSent(), Lost: m.GetLost(), Calls: m.GetCalls(),
 			Logs: slowness.LogTestimony{SyncTime: duration(m.GetLogSyncTimeUs()), Syncs: m.GetLogSyncs(), Written: m.GetLogWritten()},
 		})
 	}

@@ -43,7 +43,7 @@ type Report struct {
 	Replicas map[uint32]client.LogReplica `json:"replicas,omitempty"` // by partition
 	Bytes    int64                        `json:"bytes,omitempty"`    // of all topics
 
-	// Paths has a directory for the name of each disk. Older versions send neither this field nor the next.
+	// Paths has a directory for the name of each disk.
 	Paths map[string]string `json:"paths,omitempty"`
 	// Disk names the disk of the Replicas, unless an app's own storage keeps them.
 	Disk string `json:"disk,omitempty"`

@@ -70,8 +70,8 @@ type Testimony struct {
 	Lateness time.Duration
 	Used     time.Duration // in a round
 	SyncTime time.Duration
-	Written  uint64  // in a round; 0 if the witness rarely writes
-	Calls    *uint64 // in a round; nil if the witness is of an earlier version
+	Written  uint64 // in a round; 0 if the witness rarely writes
+	Calls    uint64 // in a round
 	Logs     LogTestimony
 	// The rest describes the links to other nodes than the suspect.
 	RoundTrip  time.Duration // of the fastest link; 0 if none is in use
@@ -81,7 +81,7 @@ type Testimony struct {
 // Testify returns this node's measurements for a suspect, which fills in Witness. They must not all be older
 // than the suspect's trouble, because that may have hit this node too.
 func (j *Judge) Testify(suspect uint64) Testimony {
-	t := Testimony{Lateness: j.lateness.peak(), Used: j.used.mean(), SyncTime: j.raft.syncTime.peak(), Calls: new(j.calls.mean())}
+	t := Testimony{Lateness: j.lateness.peak(), Used: j.used.mean(), SyncTime: j.raft.syncTime.peak(), Calls: j.calls.mean()}
 	if j.raft.canTestify() {
 		t.Written = j.raft.written.mean()
 	}

@@ -80,10 +80,7 @@ func (j *Judge) callShares(peers Peers) (own, inZone float64) {
 	inZone = own
 	all := own
 	for _, t := range j.heard {
-		calls := own
-		if t.Calls != nil {
-			calls = max(float64(*t.Calls), least)
-		}
+		calls := max(float64(t.Calls), least)
 		if all += calls; slices.Contains(peers.SameZone, t.Witness) {
 			inZone += calls
 		}
@@ -138,9 +135,7 @@ func (j *Judge) crowding() time.Duration {
 	all, calls := own, j.calls.mean()
 	for _, t := range j.heard {
 		other, all = max(other, use(t.Used)), all+use(t.Used)
-		if t.Calls != nil {
-			calls += *t.Calls
-		}
+		calls += t.Calls
 	}
 	if own+other > fullUse && other > 1-fullUse {
 		return overloadDelay

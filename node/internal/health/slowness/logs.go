@@ -16,7 +16,7 @@ type DiskSample struct {
 	Written  uint64        // bytes
 }
 
-// LogTestimony describes the logs of a witness. It is zero if they rarely write, or if the witness is of an earlier version.
+// LogTestimony describes the logs of a witness. It is zero if they rarely write.
 type LogTestimony struct {
 	SyncTime time.Duration
 	// Syncs and Written are sums over the last rounds. Written includes Raft's bytes, which may go to the same disk.

@@ -140,11 +140,8 @@ func (p *purge) remove(ctx context.Context) error {
 		if !hasKeys() {
 			k.Patience = purgePatience
 		}
-		answer, err := kindclient.Change[*protocol.Stepped](ctx, k, from.Partition, &protocol.Purge{Key: p.key, KeepReminders: p.keepReminders, From: from.GetStep()})
-		if next := answer.GetNext(); next != nil { // an older leader doesn't send LeavesLocked back
-			next.LeavesLocked = from.GetStep().GetLeavesLocked()
-		}
-		return answer, err
+		request := &protocol.Purge{Key: p.key, KeepReminders: p.keepReminders, From: from.GetStep()}
+		return kindclient.Change[*protocol.Stepped](ctx, k, from.Partition, request)
 	})
 	if err != nil && (hasKeys() || ctx.Err() != nil || kindclient.IsSplit(err)) {
 		return err
