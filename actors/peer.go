@@ -25,7 +25,7 @@ type PeerInfo struct {
 	// Address is the address in PIDs. GossipAddress is only used to connect.
 	Address       string
 	GossipAddress string
-	// IsOlder is true if the peer runs an earlier release, and so lacks this node's newest wire version.
+	// IsOlder is true if the peer runs the previous release, and so lacks this node's newest wire version.
 	IsOlder bool
 }
 

@@ -6,8 +6,6 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/node/internal/start/releases"
@@ -36,23 +34,27 @@ func (r *root) checkCluster(actor.Context) error {
 	return releases.CheckCluster(r.node.cfg.DataDir, settings, *certificates)
 }
 
-// releaseOptions make the remote refuse the peers that are too old.
+// releaseOptions make the remote refuse the previous release once the cluster can't go back to it.
 func (r *root) releaseOptions() []remote.ConfigOption {
 	if !r.hasLevels() {
 		return nil
 	}
 	if store, ok := r.storage.Store.(logstore.Leveled); ok {
-		r.releases.Fix(store.Level())
+		r.fixedLevel.Store(store.Level())
 	}
-	// A node that was away accepts the gossip of a member that it doesn't know only after it has asked for that member's
-	// status, and the gossip has the feature level.
-	return []remote.ConfigOption{remote.WithReleaseCheck(r.releases.Check, &consensus.GetStatus{})}
+	return []remote.ConfigOption{remote.WithReleaseCheck(func(peer *actors.PeerInfo) error {
+		if level := r.fixedLevel.Load(); level > featurelevel.Floor {
+			return fmt.Errorf("node %d runs a release from before feature level %d, which the cluster uses: "+
+				"upgrade it to the release of the other nodes", peer.NodeID, level)
+		}
+		return nil
+	})}
 }
 
 // fixLevel records that the cluster can't go back below a feature level. It runs in the partition manager, which uses
 // the level only afterwards. A level of a later release is recorded too, so that the next start ends before it listens.
 func (r *root) fixLevel(level uint32) {
-	r.releases.Fix(level)
+	r.fixedLevel.Store(max(r.fixedLevel.Load(), level))
 	if store, ok := r.storage.Store.(logstore.Leveled); ok {
 		var formats []string
 		if level == featurelevel.Latest {
@@ -67,28 +69,4 @@ func (r *root) fixLevel(level uint32) {
 			"run the newer release, or restore a backup from before the upgrade", r.node.cfg.ID, level, featurelevel.Latest))
 	}
 	r.node.system.Root.Send(r.pid(actors.NameRemote), &remote.CheckReleases{})
-}
-
-// judgeRelease accepts or refuses a member by the feature level that it announces.
-func (r *root) judgeRelease(ctx actor.Context, m *membership.Member) {
-	if !r.hasLevels() || m.GetNodeId() == r.node.cfg.ID || !r.releases.Hear(m) {
-		return
-	}
-	ctx.Send(r.pid(actors.NameRemote), &remote.CheckReleases{})
-	if r.isNew && m.Up() && !r.seesRecentRelease() {
-		// An empty directory has no identity with which checkCluster could have asked.
-		r.node.fail(fmt.Errorf("node %d can't join a cluster in which node %d runs a release with feature level %d: "+
-			"upgrade all its nodes to the release with level %d first", r.node.cfg.ID, m.GetNodeId(), releases.LevelOf(m), featurelevel.Floor))
-	}
-}
-
-// seesRecentRelease reports whether another member has a release that this one works with. The cluster is then no
-// old one, and a stray member that is too old is merely refused.
-func (r *root) seesRecentRelease() bool {
-	for id, m := range r.members {
-		if id != r.node.cfg.ID && releases.LevelOf(m) >= featurelevel.Floor {
-			return true
-		}
-	}
-	return false
 }

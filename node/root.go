@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -20,7 +21,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkalink"
 	"github.com/hupe1980/rivven-cluster/node/internal/repair"
 	"github.com/hupe1980/rivven-cluster/node/internal/start/joining"
-	"github.com/hupe1980/rivven-cluster/node/internal/start/releases"
 	"github.com/hupe1980/rivven-cluster/node/internal/start/swimwiring"
 	"github.com/hupe1980/rivven-cluster/node/internal/start/wiring"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
@@ -47,8 +47,7 @@ type root struct {
 	history          *events.History  // for the admin API; nil without it
 	members          membership.View
 	generations      *joining.Generations // generations of the peers' data directories
-	releases         releases.Gate
-	isNew            bool // the data directory belonged to no cluster at the start
+	fixedLevel       atomic.Uint32        // the feature level below which the cluster can't go back, or 0
 	refusals, loads  *eventstream.Subscription
 	clusterMembers   *actors.Members // nodes whose messages are accepted; nil without a Raft group: then every node with a certificate is accepted
 	drainingNodes    actors.Members  // as the metadata says
@@ -291,7 +290,6 @@ func (r *root) onMembershipEvent(ctx actor.Context, event any) {
 	case *membership.Snapshot:
 		r.members.Apply(event)
 		for _, m := range r.members.Sorted() {
-			r.judgeRelease(ctx, m)
 			swimwiring.SendLiveness(ctx, r.node.cfg.ID, m)
 			r.crashes.hear(ctx, m)
 		}
@@ -301,7 +299,6 @@ func (r *root) onMembershipEvent(ctx actor.Context, event any) {
 		}
 	case *membership.Joined, *membership.Updated, *membership.Recovered, *membership.Died, *membership.Left:
 		if m := r.members.Apply(event); m != nil {
-			r.judgeRelease(ctx, m)
 			swimwiring.SendLiveness(ctx, r.node.cfg.ID, m)
 			r.crashes.hear(ctx, m)
 			r.quorum.schedule(ctx)

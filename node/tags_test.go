@@ -24,7 +24,7 @@ func TestMemberTags(t *testing.T) {
 		{"kinds", Config{}, []ringactor.Kind{{Name: "cart", Type: metadata.KindDurable, Partitions: 16, ReplicationFactor: 3}},
 			map[string]string{"version": "v1.2.3", "kind.cart": "durable:16:3"}},
 	} {
-		tc.want["feature-level"] = "13"
+		tc.want["feature-level"] = "14"
 		if got := memberTags(tc.cfg, "v1.2.3", tc.kinds); !maps.Equal(got, tc.want) {
 			t.Errorf("%s: %v, want %v", tc.name, got, tc.want)
 		}

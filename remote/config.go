@@ -166,12 +166,11 @@ func WithOutdatedCheck(check func(*actors.PeerInfo) error) ConfigOption {
 	return func(c *Config) { c.checkOutdated = check }
 }
 
-// WithReleaseCheck sets a function that judges the peers that run an earlier release. An error closes the connection with
-// transport.CodeTooOld and the error's text. Until the function accepts a peer, the two nodes' reserved actors exchange no
-// messages, except for the membership, bootstrap and the harmless types. The function is called for every Hello and every
-// message of such a peer, from several goroutines, and must not block. Send [CheckReleases] when it begins to refuse a peer.
-func WithReleaseCheck(check func(*actors.PeerInfo) (isAccepted bool, refusal error), harmless ...proto.Message) ConfigOption {
-	return func(c *Config) { c.releases = delivery.ReleaseCheck{Check: check, Harmless: harmless} }
+// WithReleaseCheck sets a function that judges the peers that run the previous release. An error closes the connection
+// with transport.CodeTooOld and the error's text. The function is called for every Hello and every message of such a peer,
+// from several goroutines, and must not block. Send [CheckReleases] when it begins to refuse a peer.
+func WithReleaseCheck(check func(*actors.PeerInfo) error) ConfigOption {
+	return func(c *Config) { c.releases = check }
 }
 
 // WithMembers restricts the peers that are not in the set, or belong to no cluster: they may send messages only to the actor "bootstrap"

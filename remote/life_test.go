@@ -52,7 +52,7 @@ func TestWireVersions(t *testing.T) {
 	for _, c := range []struct {
 		min, max uint32
 		ok       bool
-	}{{1, 1, true}, {1, 9, true}, {2, 3, true}, {3, 9, false}, {0, 0, false}, {9, 1, false}} {
+	}{{1, 1, false}, {1, 2, true}, {1, 9, true}, {3, 4, true}, {4, 9, false}, {0, 0, false}, {9, 1, false}} {
 		w, a, b := pair(t)
 		hello := a.remote.core.Hello()
 		hello.WireMin, hello.WireMax = c.min, c.max

@@ -13,15 +13,15 @@ import (
 	"github.com/hupe1980/rivven-cluster/remote/transport"
 )
 
-// asOlderRelease gives the Hello in a connection message the wire versions of the releases up to 0.12.
+// asOlderRelease gives the Hello in a connection message the wire versions of the previous release.
 func asOlderRelease(frame []byte) []byte {
 	message, _ := wire.DecodeConnMessage(frame)
 	if hello := message.GetHello(); hello != nil {
-		hello.WireMax = 1
+		hello.WireMin, hello.WireMax = wire.VersionMin-1, wire.VersionMax-1
 		return wire.EncodeHello(hello)
 	}
 	if hello := message.GetHelloAck().GetHello(); hello != nil {
-		hello.WireMax = 1
+		hello.WireMin, hello.WireMax = wire.VersionMin-1, wire.VersionMax-1
 		return wire.EncodeHelloAck(hello)
 	}
 	return frame
@@ -32,7 +32,6 @@ type releasePair struct {
 	*world
 	judge, peer *worldNode
 	targets     map[*worldNode][]*collected
-	isAccepted  bool
 	refusal     error
 }
 
@@ -40,8 +39,8 @@ var releaseTargets = []string{actors.RaftName("g"), actors.NameSwim, "app"}
 
 func newReleasePair(t *testing.T) *releasePair {
 	p := &releasePair{world: newWorld(t), targets: map[*worldNode][]*collected{}}
-	check := func(*actors.PeerInfo) (bool, error) { return p.isAccepted, p.refusal }
-	p.judge = p.startNode("a:1", 1, 1, WithReleaseCheck(check, &wrapperspb.BoolValue{}))
+	check := func(*actors.PeerInfo) error { return p.refusal }
+	p.judge = p.startNode("a:1", 1, 1, WithReleaseCheck(check))
 	p.peer = p.startNode("b:1", 2, 1)
 	p.peer.transport.isOlder = true
 	return p
@@ -49,7 +48,7 @@ func newReleasePair(t *testing.T) *releasePair {
 
 func (p *releasePair) startNode(address string, node, generation uint64, opts ...ConfigOption) *worldNode {
 	for _, name := range releaseTargets[:2] {
-		opts = append(opts, WithReserved(name, &wrapperspb.StringValue{}, &wrapperspb.BoolValue{}))
+		opts = append(opts, WithReserved(name, &wrapperspb.StringValue{}))
 	}
 	n := p.start(address, worldIdentity(node, generation), opts...)
 	for _, name := range releaseTargets {
@@ -58,8 +57,8 @@ func (p *releasePair) startNode(address string, node, generation uint64, opts ..
 	return n
 }
 
-// reaches checks which of releaseTargets get a message, in both directions and with two delivery classes.
-func (p *releasePair) reaches(want ...bool) {
+// reaches checks whether releaseTargets get a message, in both directions and with two delivery classes.
+func (p *releasePair) reaches(want bool) {
 	p.t.Helper()
 	for _, way := range [][2]*worldNode{{p.judge, p.peer}, {p.peer, p.judge}} {
 		from, to := way[0], way[1]
@@ -67,24 +66,18 @@ func (p *releasePair) reaches(want ...bool) {
 			actors.Send(actors.Control, from.Root, to.at(name), wrapperspb.String("entry"))
 			actors.Send(actors.Bulk, from.Root, to.at(name), wrapperspb.String("snapshot"))
 			p.runFor(time.Second)
-			if got := len(p.targets[to][i].Take()); want[i] && got != 2 || !want[i] && got != 0 {
+			if got := len(p.targets[to][i].Take()); want && got != 2 || !want && got != 0 {
 				p.t.Errorf("%s at %s got %d of 2 messages", name, to.transport.address, got)
 			}
 		}
 	}
 }
 
-func TestReplicasWaitUntilAnOlderPeerIsAccepted(t *testing.T) {
+func TestARefusedPeerGetsNoMessagesWhileItsConnectionsAreOpen(t *testing.T) {
 	p := newReleasePair(t)
-	p.reaches(false, true, true)
-	p.judge.Root.Send(p.peer.at(releaseTargets[0]), wrapperspb.Bool(true))
-	p.peer.Root.Send(p.judge.at(releaseTargets[0]), wrapperspb.Bool(true))
-	p.runFor(time.Second)
-	if here, there := p.targets[p.judge][0].Take(), p.targets[p.peer][0].Take(); len(here) != 1 || len(there) != 1 {
-		t.Errorf("of the harmless messages, the replicas got %v and %v", here, there)
-	}
-	p.isAccepted = true
-	p.reaches(true, true, true)
+	p.reaches(true)
+	p.refusal = errors.New("upgrade node 2")
+	p.reaches(false)
 }
 
 func TestAPeerThatIsTooOldIsRefusedUntilItsUpgrade(t *testing.T) {
@@ -95,17 +88,17 @@ func TestAPeerThatIsTooOldIsRefusedUntilItsUpgrade(t *testing.T) {
 			told = e.Reason
 		}
 	})
-	p.reaches(false, true, true)
+	p.reaches(true)
 	p.refusal = errors.New("upgrade node 2")
 	p.judge.Root.Send(p.judge.NewLocalPID(actors.NameRemote), &CheckReleases{})
 	p.runFor(time.Second)
 	if !strings.Contains(told, "upgrade node 2") {
 		t.Errorf("the peer was told %q", told)
 	}
-	p.reaches(false, false, false)
+	p.reaches(false)
 
 	p.peer.crash()
 	p.peer = p.startNode("b:1", 2, 2)
 	p.runFor(10 * time.Second)
-	p.reaches(true, true, true)
+	p.reaches(true)
 }

@@ -219,7 +219,7 @@ type memTransport struct {
 	conns   []*memConn
 	down    bool
 	dials   int
-	isOlder bool // its Hellos announce only wire version 1
+	isOlder bool // its Hellos announce the wire versions of the previous release
 	// onListen runs while the endpoints are open and their addresses not yet known.
 	onListen func()
 }

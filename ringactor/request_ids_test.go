@@ -7,9 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness"
 )
 
 // wantReusedID expects the refusal of a reused id, with the reply to the first request.
@@ -39,16 +37,6 @@ func TestARequestIDBelongsToOneInput(t *testing.T) {
 	if !strings.HasPrefix(got, `422 {"code":"request_id_reused"`) || !strings.HasSuffix(got, `"reply":1}`) {
 		t.Errorf("over HTTP: %s", got)
 	}
-	wantBooked(t, h, a.tills, 5)
-}
-
-// An older program takes any other error to mean that nothing has happened, and may then send the deposit again.
-func TestAReusedIDHasAnUnknownOutcomeDuringAnUpgrade(t *testing.T) {
-	ctx, a := t.Context(), newTillApp(sumInCents{})
-	h, id := ringactor.NewHarness(t, a.tills.Kind, a.clerks.Kind), ringactor.WithRequestID("1")
-	harness.SetLevel(ringactor.LocalOf(h), featurelevel.ReusedIDs-1)
-	wantError(t, onlyError(a.book.Request(ctx, h, "a", sumInCents{5}, id)), nil, "")
-	wantError(t, onlyError(a.book.Request(ctx, h, "a", sumInCents{900}, id)), ringactor.ErrUnknownOutcome, "the first one has taken effect")
 	wantBooked(t, h, a.tills, 5)
 }
 

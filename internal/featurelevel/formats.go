@@ -5,14 +5,5 @@ package featurelevel
 //
 // That record is the only guard that a new format needs. Write the format only at its level, and add a line here.
 func Formats() []string {
-	return []string{
-		"runs with unique children",
-		"handovers of ordinary actors",
-		"accepted types of kinds",
-		"topics with key hashes and rules for their minimum in sync",
-		"marks of accepted losses",
-		"tables of undecided transactions",
-		"format 2 of the ledger",
-		"log batches of more than 65,536 records",
-	}
+	return []string{}
 }

@@ -24,7 +24,10 @@ var releasedPages = []string{
 	"docs/operate/overload.md",
 	"docs/operate/partitions.md",
 	"docs/operate/recovery.md",
+	"docs/operate/sign-in.md",
+	"docs/operate/teams.md",
 	"docs/operate/transactions.md",
+	"docs/reference/backup-rules.md",
 	"docs/reference/recovery-rules.md",
 	"docs/workflows/failures.md",
 }
@@ -46,6 +49,7 @@ RivvenUniqueDuplicates RivvenUniqueMissing RivvenUniqueStale RivvenVersionsDiffe
 RivvenBackupShort RivvenKafkaGroupStopped RivvenCleanerStalled RivvenKafkaClientsRefused RivvenKafkaGroupFallsBehind
 RivvenKafkaGroupsLimit RivvenKafkaNodeLimit RivvenTokensDiffer RivvenFileRefused RivvenLogDiskSlow
 RivvenRecordsHidden RivvenLedgerSearching RivvenReadersHeldBack
+RivvenTopicMinimumLow RivvenOrdinaryActorBlocked RivvenIssuerUnreachable
 `
 
 // checkPaths checks that the paths which the last release has given to its users still lead somewhere, and

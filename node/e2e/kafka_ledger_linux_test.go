@@ -82,7 +82,7 @@ func (k kafkaNodes) holdUpEnd(commits bool) {
 // librdkafka reads only committed records by default, and so asks for stable ends. The ledger has one replica here, whose node
 // also leads some of the partitions.
 func TestUpgradeKeepsTopicsApartFromTheLedger(t *testing.T) {
-	last := releaseWithLevel(12)
+	last := lastRelease()
 	await.Long(t)
 	needKcat(t)
 	k := kafkaHost{recordedKafka: newStockKafka(t, 3)}

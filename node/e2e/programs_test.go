@@ -163,6 +163,9 @@ func (r release) checkOut(t *testing.T, kills ...killPoint) (tree string) {
 	if r.hasKafka() {
 		share("kafka.go")
 	}
+	if r.hasUndecidedTables() {
+		share("deployed.go")
+	}
 	for _, k := range kills {
 		k.insert(t, tree)
 	}

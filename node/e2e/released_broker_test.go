@@ -29,7 +29,7 @@ const (
 	recordedLines, recordedLineBytes = 48, 64 << 10
 	// Each of these ports and the six after it are those of recorded clusters, whose nodes have stored each other's
 	// addresses. freePorts returns none of them.
-	recordedBrokerPort, recordedJournalPort = 10_900, 10_910
+	recordedBrokerPort, recordedJournalPort, recordedGrownJournalPort = 10_900, 10_910, 10_920
 )
 
 // halfCopied kills a new replica after its first fetch, of which its leader never learns.
@@ -210,7 +210,7 @@ func (r release) recordBroker(t *testing.T) {
 	out, program := t.TempDir(), filepath.Join(t.TempDir(), "broker")
 	goIn(t, r.checkOut(t, halfCopied), "build", "-o", program, "./node/examples/broker")
 	if t.Run("record a move", func(t *testing.T) { newRecordedBroker(t, program).recordMove(filepath.Join(out, "moving")) }) &&
-		t.Run("record a recovery", func(t *testing.T) { newRecordedBroker(t, program).recordRecovery(filepath.Join(out, "recovering")) }) {
+		t.Run("record a recovery", func(t *testing.T) { newRecordedBroker(t, program).recordRecovery(r, filepath.Join(out, "recovering")) }) {
 		pack(t, out, r.brokerArchive())
 	}
 }
@@ -235,13 +235,16 @@ func (b *recordedBroker) recordMove(to string) {
 }
 
 // recordRecovery restores the backup on a node whose copy is older than the others.
-func (b *recordedBroker) recordRecovery(to string) {
+func (b *recordedBroker) recordRecovery(r release, to string) {
 	first := b.members[0]
 	b.runAll(b.members...)
 	b.wait(first, 3)
 	b.command(first, "topics", "create", recordedTopic, "--partitions", "1", "--replication-factor", "3")
 	b.addLines(0, recordedLines/2)
 	b.awaitReplicas(1, 2, 3)
+	if r.hasSafeDefaults() { // the broker stores its topics itself
+		b.command(first, "topics", "update", recordedTopic, "--set", "log.backup=false")
+	}
 	b.command(first, "backup", "save", "backup")
 	b.stop(first)
 	b.addLines(recordedLines/2, recordedLines)

@@ -99,7 +99,7 @@ func (r release) recordCompaction(t *testing.T) {
 	out, points := t.TempDir(), t.TempDir()
 	k, m := newArchivedTopics(t)
 	k.programs = r.buildIn(t, t.TempDir(), inSecondCarrier)
-	environment := m.environment
+	environment := append(m.environment, "RIVVEN_KAFKA_COMPACT_DELETE=expire") // for expiringTable
 	m.environment = append([]string{killEnvironment + "=" + inSecondCarrier.name}, environment...)
 	k.startAfter(0)
 	k.wait(m, 1)

@@ -64,7 +64,7 @@ func TestReleasedGapsAndCursorsStay(t *testing.T) {
 					for partition := range compressedLogs {
 						c.must(appLog{c, partition}.append(end-logBatch, end+more)) // the first batch is a repeat
 					}
-					c.hasLogSettings(compressedLogSettings)
+					c.hasLogSettings(r, compressedLogSettings)
 					c.hasRecordedGaps(end + more)
 					for _, counter := range consumedCounters {
 						c.until("the consumer goes on", patience, func(ctx context.Context) error { return checkConsumed(ctx, c, counter) })

@@ -69,7 +69,7 @@ func TestReleasedLogsGoOn(t *testing.T) {
 				const more = 20
 				for round := range int64(2) {
 					c.startAfter(time.Duration(2+round) * time.Minute)
-					c.hasLogSettings(logSettings)
+					c.hasLogSettings(r, logSettings)
 					for partition, bounds := range r.recordedLogs() {
 						log, end := appLog{c, partition}, bounds.end+round*more
 						if end > bounds.start || end > 0 && r.hasLogsVersion2() { // which keeps the stamps of an emptied log
@@ -146,8 +146,14 @@ func (c *appCluster) createLogs(partitions int, settings client.TopicSettings) {
 	c.must(err)
 }
 
-func (c *appCluster) hasLogSettings(want client.TopicSettings) {
+// hasLogSettings requires the settings with which a release has created logTopic, and those that it adds by default.
+func (c *appCluster) hasLogSettings(r release, given client.TopicSettings) {
 	c.t.Helper()
+	want := maps.Clone(given)
+	if r.hasSafeDefaults() {
+		want["log.records"] = "true"
+		want["log.key_hash"] = "murmur2"
+	}
 	topic, err := c.api.Topic(c.t.Context(), logTopic)
 	c.must(err)
 	if !maps.Equal(topic.Settings, want) {

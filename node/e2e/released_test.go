@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
@@ -45,6 +46,7 @@ var releases = []release{
 	{commit: "7ff82bd", level: 10, kills: killPointsOf8e39378},
 	{commit: "b1634619", level: 11, kills: killPointsOf8e39378},
 	{commit: "09e5ea3f", level: 12, kills: killPointsOf8e39378},
+	{commit: "eda293f3", level: 13, kills: killPointsOf8e39378},
 }
 
 // lastRelease returns the only release from which a running cluster can be upgraded.
@@ -74,6 +76,16 @@ func (r release) hasCompaction() bool { return r.level >= 11 }
 
 // hasTransactions reports whether the release has the ledger, the newer group protocol, large batches and PerPartition.
 func (r release) hasTransactions() bool { return r.level >= 12 }
+
+// hasUndecidedTables reports whether the release stores tables of undecided transactions, batches of more than 65,536
+// records and accepted types, and can resize kinds.
+func (r release) hasUndecidedTables() bool { return r.level >= 13 }
+
+// hasSafeDefaults reports whether the release gives new logs records, and requires all logs in its backups.
+func (r release) hasSafeDefaults() bool { return r.level >= 13 }
+
+// hasGrowingJournal reports whether the ring of the release's journal follows the load.
+func (r release) hasGrowingJournal() bool { return r.level >= 13 }
 
 // enableParts lets the app run internal/app/sagas.go and testdata/partitionactors, if the release is tested with them.
 func (c *appCluster) enableParts(r release) {
@@ -318,8 +330,23 @@ func (c *appCluster) storeAroundSnapshots(r release) {
 	}
 	c.store(r.batches()[1])
 	c.eachSaga(c.sagas(r.batches()[1]), (*saga).begin)
+	c.excludeOwnStorage(r)
 	if erases {
 		c.erase()
+	}
+}
+
+// excludeOwnStorage leaves all tracked topics out of a release's backups, which fail for a log that the app stores itself.
+func (c *appCluster) excludeOwnStorage(r release) {
+	if !r.hasSafeDefaults() {
+		return
+	}
+	topics, err := c.api.Topics(c.t.Context(), client.ListOptions{})
+	c.must(err)
+	for _, topic := range topics.Topics {
+		if topic.Tracked {
+			c.command(c.members[0], "topics", "update", topic.Name, "--set", "log.backup=false")
+		}
 	}
 }
 

@@ -29,7 +29,10 @@ type sagaPattern struct {
 func sagaPatterns(level uint64) []sagaPattern {
 	all := []sagaPattern{
 		awaitingSignal, awaitingTimer, awaitingActivity, awaitingCall, awaitingChild,
-		compensatingAfterFailure, compensatingAfterCancel, failedByRefusal, sharingChild,
+		compensatingAfterFailure, compensatingAfterCancel, failedByRefusal,
+	}
+	if level < 13 { // a later run fails if its child exists already
+		all = append(all, sharingChild)
 	}
 	if level < 5 {
 		return append(all, failedByTimeout, racingSignals)

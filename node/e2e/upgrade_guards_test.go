@@ -73,7 +73,7 @@ func TestUpgradeOfAStoppedCluster(t *testing.T) {
 }
 
 // TestUpgradeRefusesAForgottenNode lets a node of an old release return to a cluster that was upgraded without it. Its
-// replica of the metadata would halt at the first entry about transactions.
+// replica of the metadata would halt at the first entry that it doesn't know.
 func TestUpgradeRefusesAForgottenNode(t *testing.T) {
 	c, before := startOldCluster(t, 4, tooOldLevel)
 	old, next := c.programs, thisVersion(t)
@@ -92,7 +92,7 @@ func TestUpgradeRefusesAForgottenNode(t *testing.T) {
 	c.programs, c.ports = old, ports
 	c.start(forgotten)
 	c.programs, c.ports = next, ports[:3]
-	c.logs(forgotten, fmt.Sprintf("node 4 runs a release with feature level %d", tooOldLevel), "upgrade it")
+	c.logs(forgotten, "node 4 speaks wire versions", "upgrade the node with the older release")
 	beside := batch{"beside", featurelevel.Floor}
 	c.store(beside)
 	c.namesAsTooOld(first, forgotten)
@@ -125,7 +125,7 @@ func TestUpgradeDoesNotRollFromAnOldRelease(t *testing.T) {
 	next, previous := thisVersion(t), programsOfLevel(t, featurelevel.Floor)
 	first, second, third := c.members[0], c.members[1], c.members[2]
 	c.stop(first)
-	c.refusesToStart(first, next, "upgrade nodes 1, 2, 3 to the release")
+	c.refusesToStart(first, next, "shares no wire version with the release that runs at")
 	c.start(first)
 	c.wait(first, 3)
 	c.has(before)
@@ -151,16 +151,16 @@ func TestUpgradeDoesNotRollFromAnOldRelease(t *testing.T) {
 }
 
 // TestUpgradeAddsNoNodeToAnOldCluster starts this version with an empty data directory beside a node of an old release.
+// It must wait and say why, instead of forming a cluster of its own.
 func TestUpgradeAddsNoNodeToAnOldCluster(t *testing.T) {
 	old := programsOfLevel(t, tooOldLevel)
-	c := newCluster(t, 1)
+	c := newAppCluster(t, 1)
 	c.members[0].binary = old.node
 	c.startAll()
 	added := c.add(2)
 	added.start()
-	if code := added.wait(patience); code != 1 || len(added.log.lines("can't join a cluster in which node 1 runs")) == 0 {
-		t.Errorf("the new node exits with %d", code)
-	}
+	c.logs(added, "a node can join only a cluster that runs its own release or the previous one")
+	added.kill()
 	c.ready(c.members[0])
 }
 

@@ -69,7 +69,7 @@ func TestUpgradeKeepsLogs(t *testing.T) {
 			c.must(log.has(load.start, log.written.Load()))
 		}
 	}
-	c.hasLogSettings(settings)
+	c.hasLogSettings(lastRelease(), settings)
 	c.healthy(c.members[0])
 	c.noPanics()
 	t.Logf("%d events in the first partition", load.logs[0].written.Load())

@@ -10,6 +10,7 @@ import (
 	"hash"
 	"hash/crc64"
 	"io"
+	"maps"
 	"slices"
 
 	"github.com/hupe1980/rivven-cluster/internal/backups/logcopy"
@@ -43,12 +44,10 @@ func NewReader(in io.Reader) (*Reader, error) {
 	if _, err := io.ReadFull(r.in, magic); err != nil || string(magic[:6]) != streamMagic[:6] {
 		return nil, fmt.Errorf("%w: it does not start like a backup", ErrDamaged)
 	}
-	known := []string{
-		streamMagic, earlierMagicsWithLogs[2], earlierMagicsWithLogs[3], streamMagicWithLogs, streamMagicWithManyRecords,
-	}
+	known := slices.AppendSeq([]string{streamMagic, streamMagicWithLogs}, maps.Values(earlierMagicsWithLogs))
 	if !slices.Contains(known, string(magic)) {
 		return nil, fmt.Errorf("%w: backup format %q, this version reads up to %q: use the version that wrote it, or a newer one",
-			ErrNewerFormat, magic[6:], streamMagicWithManyRecords[6:])
+			ErrNewerFormat, magic[6:], streamMagicWithLogs[6:])
 	}
 	kind, body, err := r.frame()
 	if err == nil {

@@ -28,15 +28,12 @@ const (
 	maxFrameBytes    = 1 << 20
 	maxJSONBytes     = 256 << 10
 
-	streamMagicWithLogs  = "RVBACK04"
-	streamFormatWithLogs = 4
-
-	streamMagicWithManyRecords  = "RVBACK05"
-	streamFormatWithManyRecords = 5
+	streamMagicWithLogs  = "RVBACK05"
+	streamFormatWithLogs = 5
 )
 
 // earlierMagicsWithLogs has the magics of the earlier formats with logs.
-var earlierMagicsWithLogs = map[int]string{2: "RVBACK02", 3: "RVBACK03"}
+var earlierMagicsWithLogs = map[int]string{2: "RVBACK02", 3: "RVBACK03", 4: "RVBACK04"}
 
 type frameKind byte
 
@@ -80,14 +77,11 @@ type Header struct {
 	Created     time.Time `json:"created"`
 	// HasLogs means that the logs of topics follow the groups.
 	HasLogs bool `json:"has_logs,omitempty"`
-	// HasManyRecords means that those logs may contain batches of more than 65,536 records.
+	// HasManyRecords means that those logs may contain batches of more than 65,536 records. [NewWriter] sets it.
 	HasManyRecords bool `json:"many_records,omitempty"`
 }
 
 func (h Header) version() (magic string, format int) {
-	if h.HasLogs && h.HasManyRecords {
-		return streamMagicWithManyRecords, streamFormatWithManyRecords
-	}
 	if h.HasLogs {
 		return streamMagicWithLogs, streamFormatWithLogs
 	}

@@ -23,6 +23,7 @@ func NewWriter(out io.Writer, head Header) (*Writer, error) {
 	w := &Writer{out: out, ending: &endBody{}}
 	magic, format := head.version()
 	head.Format = format
+	head.HasManyRecords = head.HasLogs
 	if _, err := io.WriteString(out, magic); err != nil {
 		return nil, fmt.Errorf("write the backup: %w", err)
 	}

@@ -109,9 +109,6 @@ func TestAcceptedTypesAreACompareAndSet(t *testing.T) {
 	w := newWorld(t, 3)
 	id := w.must(carts()).(*KindChanged).Kind.Kind.Id
 	first := &AcceptTypes{Name: "cart", Id: id, Types: []byte("first")}
-	if level, _ := CommandLevel(first); level != 13 {
-		t.Errorf("the command has level %d", level)
-	}
 	w.must(first)
 	revision := w.index
 	w.refused(ReasonStaleVersion, first)

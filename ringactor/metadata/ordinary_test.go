@@ -4,10 +4,6 @@ import (
 	"slices"
 	"testing"
 	"time"
-
-	"google.golang.org/protobuf/proto"
-
-	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 )
 
 func TestOnlyThePresentGroupGetsTokens(t *testing.T) {
@@ -55,11 +51,6 @@ func TestOwnerWithTheHighestTokenStays(t *testing.T) {
 	if p := w.state.KindPartition("cart", 1); p.Owner != 2 || p.OwnerToken != 8 {
 		t.Errorf("after a late record, the partition is %v", p)
 	}
-	for _, command := range []proto.Message{late, &CreateKind{Type: KindPerPartition, ManyKinds: true}} {
-		if level, _ := CommandLevel(command); level != featurelevel.Floor {
-			t.Errorf("a node of level %d would have to apply %T", level, command)
-		}
-	}
 	w.must(&DeleteKind{Name: "cart", Id: w.state.Kind("cart").Id})
 	w.refused(ReasonNotFound, late)
 	w.must(carts())
@@ -98,11 +89,6 @@ func TestHandoverIsRecordedUntilTheSuccessorHasInherited(t *testing.T) {
 	w.must(late)
 	if got := predecessorsOf(w, 1); got != nil {
 		t.Errorf("after the handover, the predecessors are %v", got)
-	}
-	for _, command := range []proto.Message{late, &ResizeKind{}} {
-		if level, _ := CommandLevel(command); level != featurelevel.Handovers {
-			t.Errorf("a node of level %d would have to apply %T", level, command)
-		}
 	}
 }
 

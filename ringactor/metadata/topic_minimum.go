@@ -15,17 +15,6 @@ import (
 
 func majorityOf(factor uint32) uint32 { return factor/2 + 1 }
 
-// hasMinimumRule reports whether a command needs featurelevel.MinimumRules.
-func hasMinimumRule(command proto.Message) bool {
-	switch c := command.(type) {
-	case *CreateTopic:
-		return c.GetMinimumRule() != MinimumRule_MINIMUM_RULE_UNKNOWN
-	case *UpdateTopicConfig:
-		return c.GetMinimumFollows() || c.GetSetsMinimumRule()
-	}
-	return false
-}
-
 // minimumRuleAfter returns the rule of a topic after an update.
 func minimumRuleAfter(old *Topic, c *UpdateTopicConfig) MinimumRule {
 	isUnknown := old.MinimumRule == MinimumRule_MINIMUM_RULE_UNKNOWN

@@ -1,7 +1,5 @@
 package metadata
 
-import "slices"
-
 // After an accepted loss, new records take the offsets of the lost ones. A cursor of Go's readers notices that by its
 // epoch. An offset of Kafka's clients has only the highest epoch that its whole topic had at the commit. So a marked loss
 // lifts the partition's epochs far above those of its topic, and each offset is then clearly from before or after it.
@@ -11,17 +9,6 @@ import "slices"
 // lossEpochGap is twice the elections that a node which commits an offset is assumed to have missed at most.
 // Package kafkagroups relies on it.
 const lossEpochGap = 2 << 10
-
-// marksLoss reports whether a command needs featurelevel.MarkedLosses.
-func marksLoss(command any) bool {
-	switch c := command.(type) {
-	case *ElectLeader:
-		return c.GetMarksLoss()
-	case *SteerPartitions:
-		return slices.ContainsFunc(c.GetSteps(), (*PartitionStep).GetMarksLoss)
-	}
-	return false
-}
 
 // giveUpFor is continueFrom for an accepted loss.
 func (e edit) giveUpFor(node uint64, isMarked bool) error {

@@ -8,7 +8,6 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/ordinary"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
@@ -36,7 +35,7 @@ type abandon struct {
 // addSend puts a small message without a sender into the send before it. It reports false if q needs its own request.
 func (p *partitionRoute) addSend(last *protocol.Request, q *request, now time.Duration) bool {
 	switch {
-	case !p.isOrdinary, p.r.level < featurelevel.Handovers:
+	case !p.isOrdinary:
 		return false
 	case q.sender != nil, len(q.headers) > 0, q.trace != "", len(q.content.GetValue()) > protocol.MaxFurtherSend:
 		return false

@@ -11,13 +11,12 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
 // batchOfSends returns how a mix of messages is grouped into requests, as in "1a+2b 3a".
-func batchOfSends(t *testing.T, level uint32, isOrdinary bool) string {
-	p := &partitionRoute{r: &router{memory: &memory{level: level}}, isOrdinary: isOrdinary, stream: 1}
+func batchOfSends(t *testing.T, isOrdinary bool) string {
+	p := &partitionRoute{r: &router{memory: &memory{}}, isOrdinary: isOrdinary, stream: 1}
 	add := func(key string, m proto.Message) *request {
 		q, failure := newMessage("meter", key, m)
 		if failure != nil {
@@ -56,14 +55,11 @@ func batchOfSends(t *testing.T, level uint32, isOrdinary bool) string {
 }
 
 func TestOnlyPlainSendsShareARequest(t *testing.T) {
-	if got := batchOfSends(t, featurelevel.Handovers, true); got != "1a+2a+3b 4a+5a 6a 7a 8a 9a 10a" {
+	if got := batchOfSends(t, true); got != "1a+2a+3b 4a+5a 6a 7a 8a 9a 10a" {
 		t.Errorf("ordinary actors get %s", got)
 	}
 	const apart = "1a 2a 3b 4a 5a 6a 7a 8a 9a 10a"
-	if got := batchOfSends(t, featurelevel.Handovers-1, true); got != apart {
-		t.Errorf("a node of the last release, which would ignore further sends, gets %s", got)
-	}
-	if got := batchOfSends(t, featurelevel.Handovers, false); got != apart {
+	if got := batchOfSends(t, false); got != apart {
 		t.Errorf("durable actors get %s", got)
 	}
 }

@@ -68,9 +68,6 @@ func (c *Client) describeUndecided(ctx context.Context, n dispatch.Name) (*logBo
 	}
 	b.seenAt = c.node.Env.Boot()
 	u := answer.Undecided
-	if u == nil && call.route.HasRecords() { // its leader runs the previous release
-		u = &logpb.Undecided{UnknownTo: b.end.Offset}
-	}
 	b.unknownFrom = max(u.GetUnknownFrom(), b.start.Offset)
 	b.unknownTo = min(u.GetUnknownTo(), b.end.Offset)
 	for _, f := range u.GetFirsts() {

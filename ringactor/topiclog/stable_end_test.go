@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/internal/fortests/workloads"
 	"github.com/hupe1980/rivven-cluster/internal/messages/ledger"
@@ -91,39 +90,31 @@ func (c *cluster) stopLedger() (dead, alive []*testkit.Node) {
 
 func TestStableEndOfALogWithoutTransactionsNeedsNoLedger(t *testing.T) {
 	await.Medium(t)
-	for _, isOld := range []bool{false, true} {
-		simulate(t, testkit.Scenario{Nodes: 5, Configure: fiveVoters}, func(c *cluster) {
-			if isOld { // its replicas then have no stored tables
-				c.holdAt(featurelevel.UndecidedTables - 1)
-			}
-			c.create("orders", withRecords("true"))
-			for i := range 10 {
-				c.put(c.Node(1), fmt.Sprint("plain=", i, strings.Repeat(" ", 512<<10)))
-			}
-			if isOld {
-				c.finishUpgrade()
-			}
-			c.create("others", withRecords("true"))
-			c.must(c.newWriter(c.Node(1), "w").tryWrite(c.ctx, "others", "open=1"))
-			c.setFactor("orders", 5)
-			c.awaitCopies("orders", 5)
-			c.must(c.topics().Update(c.ctx, "orders", topic.Update{MinInSync: 2}))
-			dead, alive := c.stopLedger()
-			expect := func(when string, within time.Duration) {
-				c.sleep(time.Minute)
-				began := c.Now()
-				end, err := topiclog.RawOf(c.logs(alive[0])).StableEnds()(c.ctx, "orders", 0)
-				took := c.Now() - began
-				c.check(err == nil && end.Offset == 10 && took < within, "%s, the stable end is %v after %v: %v", when, end, took, err)
-			}
-			expect("without the ledger", 20*time.Millisecond)
-			c.crash(alive...)
-			c.restart(alive...)
-			expect("after a restart", 3*time.Second)
-			expect("from then on", 20*time.Millisecond)
-			c.restart(dead...)
-		})
-	}
+	simulate(t, testkit.Scenario{Nodes: 5, Configure: fiveVoters}, func(c *cluster) {
+		c.create("orders", withRecords("true"))
+		for i := range 10 {
+			c.put(c.Node(1), fmt.Sprint("plain=", i, strings.Repeat(" ", 512<<10)))
+		}
+		c.create("others", withRecords("true"))
+		c.must(c.newWriter(c.Node(1), "w").tryWrite(c.ctx, "others", "open=1"))
+		c.setFactor("orders", 5)
+		c.awaitCopies("orders", 5)
+		c.must(c.topics().Update(c.ctx, "orders", topic.Update{MinInSync: 2}))
+		dead, alive := c.stopLedger()
+		expect := func(when string, within time.Duration) {
+			c.sleep(time.Minute)
+			began := c.Now()
+			end, err := topiclog.RawOf(c.logs(alive[0])).StableEnds()(c.ctx, "orders", 0)
+			took := c.Now() - began
+			c.check(err == nil && end.Offset == 10 && took < within, "%s, the stable end is %v after %v: %v", when, end, took, err)
+		}
+		expect("without the ledger", 20*time.Millisecond)
+		c.crash(alive...)
+		c.restart(alive...)
+		expect("after a restart", 3*time.Second)
+		expect("from then on", 20*time.Millisecond)
+		c.restart(dead...)
+	})
 }
 
 func init() {

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 )
@@ -198,13 +197,14 @@ func TestAParentThatWasCutOffRejoinsOnlyItsOwnChild(t *testing.T) {
 				return said.Receive(w, 0)
 			}, workflow.Retention(time.Hour))
 			if len(c.before) > 0 { // only an older run joins a child that exists
-				harness.SetLevel(d.runtime(), 12)
+				d.olderRun()
 			}
 			for _, act := range c.before {
 				act(d)
 			}
-			parent := d.start("p", 0)
-			d.purgeRuns("p")
+			d.Advance(time.Second)
+			parent := d.start("a", 0) // a repeated start does nothing
+			d.purgeRuns("a")
 			d.say(d.run("child"), "own")
 			for _, act := range c.after {
 				act(d)

@@ -26,7 +26,11 @@ func (r *rig) resume(state, id string) workflow.Handle[string] {
 	return r.flow.Run(r.Harness, id)
 }
 
-// runtime is for the feature levels and the operators that a harness doesn't offer.
+// olderRun returns the run "a" with the input 0, which release 0.12 has started with a delay of one second. Unlike a
+// newer run, it shares a child that exists already.
+func (r *rig) olderRun() workflow.Handle[string] { return r.resume("delayed-level-12", "a") }
+
+// runtime is for the old states and the operators that a harness doesn't offer.
 func (r *rig) runtime() *harness.Local {
 	return (*harness.Local)(reflect.ValueOf(r.Harness).Elem().FieldByName("local").UnsafePointer())
 }
@@ -369,8 +373,10 @@ func TestAStepFailsIfItsChildExistsAlready(t *testing.T) {
 
 func TestAStepOfAnOlderRunSaysThatItHasReusedAChild(t *testing.T) {
 	s := newShop(t, billFiveTimes("a/bill"))
-	harness.SetLevel(s.runtime(), 12)
-	if first, fifth := s.step(s.start("a", 4), 0), s.step(s.start("b", 0), 0); first.Reused || !fifth.Reused {
+	older := s.olderRun()
+	first := s.step(s.start("b", 4), 0)
+	s.Advance(time.Second)
+	if fifth := s.step(older, 0); first.Reused || !fifth.Reused {
 		t.Errorf("the steps are %+v and %+v", first, fifth)
 	}
 }
@@ -382,10 +388,8 @@ func TestAnOpenRunKeepsSharingItsChildThroughContinue(t *testing.T) {
 		}
 		return billFiveTimes("a/bill")(s, w, month)
 	})
-	harness.SetLevel(s.runtime(), 12)
-	run := s.start("a", 0)
-	harness.SetLevel(s.runtime(), 13)
-	s.Advance(time.Hour)
+	run := s.olderRun()
+	s.Advance(time.Second + time.Hour)
 	s.expect(run, "completed")
 }
 

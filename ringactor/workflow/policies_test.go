@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 )
 
@@ -103,11 +102,12 @@ func TestAChildIsCancelledWhenItsParentReturns(t *testing.T) {
 
 func TestAStepSaysThatItsDetachedChildExistedAlready(t *testing.T) {
 	d := newDesk(t, family(workflow.Detached()))
-	harness.SetLevel(d.runtime(), 12)
-	first, second := d.start("a", 0), d.start("b", 0)
+	second := d.olderRun() // its step 0 is the delay
+	first := d.start("b", 0)
+	d.Advance(time.Second)
 	d.say(second, "return")
-	if d.step(first, 0).Reused || !d.step(second, 0).Reused {
-		t.Errorf("the steps are %+v and %+v", d.step(first, 0), d.step(second, 0))
+	if d.step(first, 0).Reused || !d.step(second, 1).Reused {
+		t.Errorf("the steps are %+v and %+v", d.step(first, 0), d.step(second, 1))
 	}
 	d.expectStuck(`the child flow for "child" did no new work`)
 }

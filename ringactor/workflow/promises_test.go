@@ -12,7 +12,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 )
 
@@ -216,8 +215,9 @@ func TestAChildWithoutAnIDIsNewInEachStep(t *testing.T) {
 
 func TestTheHarnessReportsAChildThatIsReused(t *testing.T) {
 	s := newShop(t, billFiveTimes("a/bill"))
-	harness.SetLevel(s.runtime(), 12)
-	s.expect(s.start("a", 0), "completed")
+	run := s.olderRun()
+	s.Advance(time.Second)
+	s.expect(run, "completed")
 	s.expectDone("bill")
 	s.expectStuck(`the child flow for "a/bill" did no new work`)
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/openwork"
 )
@@ -125,12 +124,13 @@ func TestAChildCanBeRewoundOnlyWhileItIsOpen(t *testing.T) {
 		})
 		switch how {
 		case "joined": // which only an older run does
-			harness.SetLevel(d.runtime(), 12)
+			d.olderRun()
 			d.start("kid", 1)
+			d.Advance(time.Second)
 		case "replacing":
 			d.say(d.start("kid", 1), "?")
 		}
-		parent, child := d.start("a", 0), d.run("kid")
+		parent, child := d.start("a", 0), d.run("kid") // a repeated start does nothing
 		d.rewind(child, toLocate())
 		d.say(child, "!")
 		d.expect(parent, "completed right!")

@@ -20,7 +20,7 @@ import (
 // ones, and delete them.
 // The third version differs only in that its logs may contain batches which release 0.10 would restore, but couldn't read.
 // The fourth does the same for release 0.11 and large batches, and the fifth for release 0.12 and batches of more than
-// 65,536 records. The second and the third are only read.
+// 65,536 records. The second to the fourth are only read.
 const (
 	manifestMagic         = "RVPOIN01"
 	manifestMagicWithLogs = "RVPOIN02"
@@ -55,11 +55,11 @@ type Manifest struct {
 	Chains []*Chain `json:"chains"`
 	// Logs has the partitions of the topics, sorted by topic and partition.
 	Logs []*Log `json:"logs,omitempty"`
-	// HasNewBatches is stored from the third version on, and HasLargeBatches from the fourth. Writing sets both.
+	// HasNewBatches is stored from the third version on, HasLargeBatches from the fourth, and HasManyRecords from the
+	// fifth. Writing sets all three.
 	HasNewBatches   bool `json:"new_batches,omitempty"`
 	HasLargeBatches bool `json:"large_batches,omitempty"`
-	// HasManyRecords selects the fifth version. The writer's caller sets it once the cluster's feature level allows that.
-	HasManyRecords bool `json:"many_records,omitempty"`
+	HasManyRecords  bool `json:"many_records,omitempty"`
 }
 
 // Chain is a snapshot of a group, and every entry after it up to the point.
@@ -195,7 +195,7 @@ func (m *Manifest) encode() ([]byte, error) {
 	newest := *m
 	newest.HasNewBatches = len(m.Logs) > 0
 	newest.HasLargeBatches = len(m.Logs) > 0
-	newest.HasManyRecords = len(m.Logs) > 0 && m.HasManyRecords
+	newest.HasManyRecords = len(m.Logs) > 0
 	text, err := json.Marshal(&newest)
 	if err != nil {
 		return nil, err

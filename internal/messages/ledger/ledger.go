@@ -127,13 +127,11 @@ func (x Refusal) Error() string {
 // Init, Join and End never act on a later transaction than the one that the producer had when it sent them (see [WithWait]). If
 // they can't be sure of that, they fail with an error after which the producer may ask again.
 //
-// Init, Join, End and Parcels create the ledger, and fail with partition.ErrUnavailable until all nodes have the feature level
-// Transactions. The other methods are for operators, and answer as an empty ledger would while Exists reports false.
+// Init, Join, End and Parcels create the ledger. The other methods are for operators, and answer as an empty ledger would
+// while Exists reports false.
 type Client interface {
 	// Exists reports whether this node's copy of the metadata has the ledger. That copy may lag.
 	Exists() bool
-	// TakesEntries reports whether all nodes have the feature level SecondLedger.
-	TakesEntries() bool
 	Init(context.Context, *Init) (*Initialized, error)
 	// Join writes only if it changes something. Its result holds for one request of a producer, and must not be kept for
 	// the next, because only the ledger knows whether the producer has been fenced since.

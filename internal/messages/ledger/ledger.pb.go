@@ -5,8 +5,7 @@
 // source: internal/messages/ledger/ledger.proto
 
 // What producers, groups and operators say to the ledger of transactions. The names and numbers are a wire format, and
-// those of Identity, Receiver, Parcel, Entry, Delivery, Loss and Fate are stored too. All of them need feature level 12.
-// Counts and entries need level 13.
+// those of Identity, Receiver, Parcel, Entry, Delivery, Loss and Fate are stored too.
 
 package ledger
 
@@ -583,7 +582,7 @@ type Join struct {
 	MayAdd   bool      `protobuf:"varint,3,opt,name=may_add,json=mayAdd,proto3" json:"may_add,omitempty"`
 	Topics   []string  `protobuf:"bytes,4,rep,name=topics,proto3" json:"topics,omitempty"`
 	Receiver *Receiver `protobuf:"bytes,5,opt,name=receiver,proto3" json:"receiver,omitempty"`
-	// Takes the place of entries below feature level 13, and is added to the transaction's earlier messages.
+	// Release 0.13 sends this in place of entries until it has loaded the feature level. The ledger refuses it as outdated.
 	Message []byte `protobuf:"bytes,6,opt,name=message,proto3" json:"message,omitempty"`
 	// Rules out a commit.
 	Doom bool `protobuf:"varint,7,opt,name=doom,proto3" json:"doom,omitempty"`

@@ -269,7 +269,7 @@ func (a *attempt) nameOf(ctx context.Context, cut *view) (points.Name, error) {
 func (a *attempt) manifestOf(cut *view) *points.Manifest {
 	m := &points.Manifest{
 		ClusterID: a.note.Cluster, ClusterName: a.ClusterName, NodeID: a.c.cfg.NodeID, Voters: cut.voters, Recipients: a.EncryptTo, SilentNodes: cut.silent,
-		Logs: a.logs, HasManyRecords: a.c.allowsManyRecords,
+		Logs: a.logs,
 	}
 	for _, mark := range cut.marks {
 		m.Chains = append(m.Chains, a.chains[mark.name])

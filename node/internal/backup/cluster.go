@@ -35,8 +35,6 @@ type cluster struct {
 	timeout time.Duration
 	// isPublic says that anybody may read the errors, as with those of restore points.
 	isPublic bool
-	// allowsManyRecords is set for points once all nodes can read the format of that name.
-	allowsManyRecords bool
 
 	nodes  map[uint64]*node
 	self   *node

@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -112,7 +111,6 @@ func (f *file) sendGroups(ctx context.Context) error {
 
 func (f *file) sendMetadata(ctx context.Context) error {
 	part := &Part{Snapshot: f.metadataRef, Data: f.metadataData, HasLogs: len(f.topicLogs()) > 0}
-	part.HasManyRecords = part.HasLogs && f.metadata.MinFeatureLevel() >= featurelevel.ManyRecords
 	f.metadataData = nil
 	return f.send(ctx, part)
 }

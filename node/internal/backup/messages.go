@@ -38,9 +38,7 @@ type Part struct {
 	Data     []byte
 	// HasLogs is set with the first Snapshot if parts with LogData follow the last group.
 	HasLogs bool
-	// HasManyRecords is set with HasLogs if the logs may contain batches of more than 65,536 records.
-	HasManyRecords bool
-	LogData        []byte
+	LogData []byte
 
 	// Done ends a backup that succeeded.
 	Done bool

@@ -209,8 +209,8 @@ func (in *Inbox) deliver(target *inTarget, sender *actor.PID, kind *wire.Message
 			return
 		}
 	}
-	if in.core.withholds(in.from, id, kind.Name) {
-		in.core.metrics.refusedFrames.Add(1) // no warning, because a peer is accepted within moments or refused aloud
+	if in.core.ReleaseError(in.from) != nil {
+		in.core.metrics.refusedFrames.Add(1) // no warning, because the refusal of the connection is logged
 		in.answerDead(target, sender)
 		return
 	}

@@ -278,7 +278,7 @@ func (d *outboxReader) encode(dst []byte, it *wire.Item) []byte {
 		p.deadLetter(d.outbox.class, it, dropNoCluster)
 		return dst
 	}
-	if p.withholdsItem(it) {
+	if wire.Frame_Kind(it.Kind) == wire.Frame_MESSAGE && p.core.ReleaseError(p.Session.Info.Load()) != nil {
 		p.deadLetter(d.outbox.class, it, DropUnreachable)
 		return dst
 	}

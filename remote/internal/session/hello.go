@@ -47,7 +47,9 @@ func (c *Core) CheckHello(h *wire.Hello, certified uint64) (*actors.PeerInfo, *t
 		return nil, transport.ProtocolError("the connection message is no Hello of this protocol")
 	}
 	if h.WireMin > wire.VersionMax || h.WireMax < wire.VersionMin || h.WireMin > h.WireMax {
-		return nil, &transport.CloseError{Code: transport.CodeVersion, Reason: fmt.Sprintf("node %d speaks wire versions %d to %d, and this node %d to %d", h.NodeId, h.WireMin, h.WireMax, wire.VersionMin, wire.VersionMax)}
+		return nil, &transport.CloseError{Code: transport.CodeVersion, Reason: fmt.Sprintf(
+			"node %d speaks wire versions %d to %d, and this node %d to %d: upgrade the node with the older release",
+			h.NodeId, h.WireMin, h.WireMax, wire.VersionMin, wire.VersionMax)}
 	}
 	directory, ok := actors.IDFromBytes(h.DirectoryId)
 	switch {

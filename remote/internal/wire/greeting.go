@@ -9,10 +9,10 @@ import (
 )
 
 // The versions of the wire protocol that this program speaks. Each release raises both by one, so it connects only to its
-// neighbours. All releases up to 0.12 have version 1, and version 2 has the same frames.
+// neighbours. Release 0.13 speaks the versions 1 and 2, and earlier ones only 1. The versions 1 to 3 have the same frames.
 const (
-	VersionMin = 1
-	VersionMax = 2
+	VersionMin = 2
+	VersionMax = 3
 )
 
 // EncodeHello encodes the first connection message of a dialer.

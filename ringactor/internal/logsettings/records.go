@@ -18,7 +18,7 @@ const (
 	formPlain     = 0 // the id has no mark
 	formRecords   = 1
 	formCompacted = 2
-	// These two also stand for log.key_hash=murmur2, and need featurelevel.KeyHashes.
+	// These two also stand for log.key_hash=murmur2.
 	formMurmur2Records   = 3
 	formMurmur2Compacted = 4
 )

@@ -11,7 +11,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/status/finding"
 	"github.com/hupe1980/rivven-cluster/internal/status/schema"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -64,16 +63,12 @@ func (t *typeCheck) judge(ctx actor.Context, state metadata.State) (changed []st
 	if t.program == nil && t.m.cfg.Program != nil {
 		t.program = t.m.cfg.Program()
 	}
-	hasLevel := state.MinFeatureLevel() >= featurelevel.AcceptedTypes
 	for i := range t.program {
 		own := &t.program[i]
 		k, old := state.Kind(own.Name), t.verdicts[own.Name]
 		var next verdict
 		switch {
 		case k.GetType() != metadata.KindDurable:
-		case !hasLevel && k.TypesRevision == 0:
-			next.kindID = k.Id
-			next.revision = belowLevel
 		case old.kindID == k.Id && old.revision == k.TypesRevision:
 			continue
 		default:
@@ -89,9 +84,6 @@ func (t *typeCheck) judge(ctx actor.Context, state metadata.State) (changed []st
 	}
 	return changed
 }
-
-// belowLevel is the revision of a verdict that was made while the cluster couldn't record types.
-const belowLevel = ^uint64(0)
 
 func (t *typeCheck) compare(own *schema.Kind, k *metadata.Kind, old verdict) verdict {
 	isSameKind := old.kindID == k.Id
@@ -111,8 +103,7 @@ func (t *typeCheck) compare(own *schema.Kind, k *metadata.Kind, old verdict) ver
 		v.wasRecorded = true
 	case !v.wasRecorded:
 		v.proposal = accepted.With(own).Encode()
-		// A node that has served the kind during an upgrade goes on, because it has written values already.
-		// So does one that is rolled back.
+		// A node that already serves the kind goes on, because it has written values. So does one that is rolled back.
 		if v.proposal != nil && !accepted.Has(own) && !(isSameKind && old.admission == admitted) {
 			v.admission = recording
 		}
@@ -148,7 +139,7 @@ func (t *typeCheck) record(ctx actor.Context) {
 			size += len(v.proposal)
 		}
 	}
-	if size == 0 || m.cache.state.MinFeatureLevel() < featurelevel.AcceptedTypes {
+	if size == 0 {
 		return
 	}
 	t.proposing = true

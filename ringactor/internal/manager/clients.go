@@ -154,14 +154,13 @@ func (c *topicClients) write(ctx actor.Context, w *nodeview.WriteTopics, done fu
 			election.Topic, election.Partition))
 		return
 	}
+	command = withNewestRules(command)
 	level, _ := metadata.CommandLevel(command)
 	if update, ok := command.(*metadata.UpdateTopicConfig); ok {
 		if err := checkChange(c.m.cache.state.Topic(update.Name), update); err != nil {
 			done(nil, c.refuse(partition.CodeInvalid, "topic %q: %v", update.Name, err))
 			return
 		}
-		_, needed := newestSetting(update.SetSettings)
-		level = max(level, needed)
 	}
 	c.call(ctx, &clientsession.Call{Message: consensus.NewQuery(&metadata.ListNodes{})}, deadline, func(result proto.Message, err error) {
 		list, _ := result.(*metadata.NodeList)
@@ -172,16 +171,11 @@ func (c *topicClients) write(ctx actor.Context, w *nodeview.WriteTopics, done fu
 			done(nil, err)
 			return
 		}
-		if newer := withNewestRules(command); newer != nil {
-			if needed, _ := metadata.CommandLevel(newer); c.checkLevels(list.GetNodes(), needed) == nil {
-				command = newer
-			}
-		}
 		c.call(ctx, &clientsession.Call{Command: consensus.Pack(command)}, deadline, done)
 	})
 }
 
-// withNewestRules returns the form that a command has once all nodes are upgraded, or nil if it has only one.
+// withNewestRules sets the fields that switch on the rules which older entries lack.
 func withNewestRules(command proto.Message) proto.Message {
 	switch c := proto.Clone(command).(type) {
 	case *metadata.UpdateTopicConfig:
@@ -191,7 +185,7 @@ func withNewestRules(command proto.Message) proto.Message {
 		c.MarksLoss = c.AcceptLoss
 		return c
 	}
-	return nil
+	return command
 }
 
 // mustGuess reports whether an offline partition has several copies that are out of sync, and can't tell which is best.

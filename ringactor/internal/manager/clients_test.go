@@ -3,14 +3,12 @@ package manager
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/messages/nodeview"
@@ -41,20 +39,8 @@ func TestClientsOfTopics(t *testing.T) {
 		return last.Err
 	}
 	elect := func(node uint64) error { return write(&metadata.ElectLeader{Topic: "t", NodeId: node}) }
-	newer := &metadata.UpdateTopicConfig{Name: "t", MinIsr: new(uint32(2)), SetsMinimumRule: true}
-
-	entries := len(w.log)
-	if err := write(newer); !errors.Is(err, partition.ErrInvalid) || !strings.Contains(err.Error(), "node 3 has level 12") || len(w.log) != entries {
-		t.Errorf("with an older node: %d new entries, error %v", len(w.log)-entries, err)
-	}
 	if err := elect(2); err != nil || first.machine.State().Partition("t", 0).GetPreferredLeader() != 2 {
 		t.Errorf("a command that the older node knows: %v", err)
-	}
-	old.tags = first.tags
-	w.announce(&membership.Updated{Member: old.directory(membership.StateAlive)})
-	w.run(2 * time.Second)
-	if err := write(newer); err != nil {
-		t.Errorf("after the upgrade: %v", err)
 	}
 
 	answers = 0

@@ -45,8 +45,8 @@ func fixedLevelOf(state metadata.State) uint32 {
 	return 0
 }
 
-// isTooOld reports whether a member announces a feature level below the floor. Its peers refuse it as soon as they have
-// seen that, so it must not become a leader or get replicas in the seconds until the membership declares it dead.
+// isTooOld reports whether a member announces a feature level below the floor. A node of the previous release can gossip
+// about such a member, but this node can't connect to it. So it must not become a leader or get replicas.
 func isTooOld(member *membership.Member) bool {
 	return member.GetTags()[TagFeatureLevel] != "" && numberTag(member, TagFeatureLevel) < featurelevel.Floor
 }

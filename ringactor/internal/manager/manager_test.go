@@ -257,13 +257,13 @@ func TestMembersWithoutDirectoryIDAreNotRegistered(t *testing.T) {
 
 func TestTagsAreRegistered(t *testing.T) {
 	w := newWorld(t, 1, Config{})
-	w.node(1).tags = map[string]string{TagZone: "rack7", TagWeight: "3", TagFeatureLevel: "12"}
+	w.node(1).tags = map[string]string{TagZone: "rack7", TagWeight: "3", TagFeatureLevel: "13"}
 	w.node(1).start()
 	w.run(10 * time.Millisecond)
 	w.elect(w.node(1))
 	w.run(time.Second)
 	n := w.node(1).machine.State().Node(1)
-	if n.GetZone() != "rack7" || n.GetWeight() != 3 || n.GetFeatureLevel() != 12 {
+	if n.GetZone() != "rack7" || n.GetWeight() != 3 || n.GetFeatureLevel() != 13 {
 		t.Errorf("registered %v", n)
 	}
 	w.node(1).tags = map[string]string{TagWeight: "many"}

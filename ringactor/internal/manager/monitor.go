@@ -122,7 +122,7 @@ func (n *nodeMonitor) nodeOf(member *membership.Member) *metadata.Node {
 		Weight: numberTag(member, TagWeight), FeatureLevel: numberTag(member, TagFeatureLevel),
 	}
 	state := n.m.cache.state
-	registered.TopicPatterns, registered.ActorTopics = declaredIn(member, TagTopics), declaredIn(member, TagPartitionActors)
+	registered.TopicPatterns = declaredIn(member)
 	registered.Rack = member.GetTags()[membership.TagRack]
 	kinds, known := n.kindsOf(member)
 	switch before := state.Node(member.GetNodeId()); {

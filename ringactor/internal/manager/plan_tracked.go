@@ -9,7 +9,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/testhooks/boundary"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/manager/topicelections"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/manager/topichost"
@@ -48,7 +47,7 @@ func (c *controller) planTracked(ctx actor.Context, t *commandBatch) {
 		return
 	}
 	for _, step := range steps {
-		step.MarksLoss = step.Type == metadata.PartitionStep_ACCEPT_LOSS && t.state.MinFeatureLevel() >= featurelevel.MarkedLosses
+		step.MarksLoss = step.Type == metadata.PartitionStep_ACCEPT_LOSS
 	}
 	t.commands = append(t.commands, consensus.Pack(&metadata.SteerPartitions{Steps: steps, NowMs: c.m.env.Now().UnixMilli()}))
 	c.countSteps(steps)

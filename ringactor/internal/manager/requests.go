@@ -68,7 +68,7 @@ func (r *topicRequests) accept(ctx actor.Context, change topicChange, done respo
 		r.route(ctx, change, true, r.m.cfg.RequestTimeout, done)
 		return
 	}
-	if failure := r.checkLevel(change); failure != nil { // an older controller wouldn't check this
+	if failure := r.checkLevel(change); failure != nil {
 		done(ctx, failure)
 		return
 	}
@@ -93,8 +93,8 @@ func (r *topicRequests) accept(ctx actor.Context, change topicChange, done respo
 	}
 }
 
-// checkLevel refuses a request that needs a feature level which some node lacks. Before any node has registered, the
-// level is unknown, and so is what the nodes declare. Only a topic that depends on neither can be created then.
+// checkLevel refuses a request while no node has registered. The feature level is unknown until then, and so is
+// what the nodes declare. Only a topic that depends on neither can be created.
 func (r *topicRequests) checkLevel(change topicChange) *partition.Failed {
 	level := r.m.cache.state.MinFeatureLevel()
 	switch c := change.(type) {
@@ -110,11 +110,6 @@ func (r *topicRequests) checkLevel(change topicChange) *partition.Failed {
 		hasOptions := len(c.GetSettings()) > 0 || c.GetMinIsr() != 0 || c.GetUncleanElection() || c.GetAdopt()
 		if level == 0 && (hasOptions || r.m.monitor.isDeclared(c.GetName())) {
 			return r.m.notLoaded()
-		}
-		if newest, needed := newestSetting(settingsOf(c)); needed > level {
-			return failed(partition.CodeInvalid,
-				"topic %q: the setting %s=%s needs feature level %d, but the cluster has %d: upgrade all nodes first",
-				c.GetName(), newest.Key, newest.Value, needed, level)
 		}
 	}
 	return nil

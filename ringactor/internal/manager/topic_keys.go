@@ -6,7 +6,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/logsettings"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -25,8 +24,7 @@ func (r *topicRequests) settleForm(request *partition.CreateTopic) (*partition.C
 	return r.settleKeyHash(request, keepsID)
 }
 
-// settleKeyHash gives a new topic with records the hash of Kafka's Java client. That waits for the end of an upgrade,
-// because the producers of an older node would use XXH64 for the same topic.
+// settleKeyHash gives a new topic with records the hash of Kafka's Java client.
 func (r *topicRequests) settleKeyHash(request *partition.CreateTopic, keepsID bool) (*partition.CreateTopic, *partition.Failed) {
 	settings := (&metadata.Topic{Settings: settingsOf(request)}).SettingsMap()
 	asked, isAsked := settings[logsettings.KeyHash]
@@ -45,7 +43,7 @@ func (r *topicRequests) settleKeyHash(request *partition.CreateTopic, keepsID bo
 			request.GetName(), logsettings.KeyHash, asked, logsettings.Records)
 	case isAsked:
 		hash = asked
-	case hasRecords && r.m.cache.state.MinFeatureLevel() >= featurelevel.KeyHashes:
+	case hasRecords:
 		hash = logsettings.Murmur2
 	}
 	if hash != logsettings.Murmur2 {

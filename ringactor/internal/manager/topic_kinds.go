@@ -16,15 +16,12 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
 
-// The tags by which a node declares topics. Their values are lists with commas, which become
-// metadata.Node.TopicPatterns and ActorTopics. Only nodes up to 0.12 have partition actors.
-const (
-	TagTopics          = "cluster$topics"
-	TagPartitionActors = "cluster$partition-actors"
-)
+// TagTopics is the tag by which a node declares topics. Its value is a list with commas, which becomes
+// metadata.Node.TopicPatterns.
+const TagTopics = "cluster$topics"
 
 const (
-	// tagRecords is the pattern of a node's setting logs.topics, whose new topics have records at any feature level.
+	// tagRecords is the pattern of a node's setting logs.topics, whose new topics have records by default.
 	tagRecords = "cluster$records"
 	// tagOwnStorage lists the positions in TagTopics of the patterns whose topics aren't kept in the library's files.
 	tagOwnStorage = "cluster$own"
@@ -46,9 +43,9 @@ func TopicTags(declarations []topichost.Declaration) map[string]string {
 	return tags
 }
 
-// declaredIn returns the valid entries of a member's TagTopics or TagPartitionActors.
-func declaredIn(member *membership.Member, tag string) (names []string) {
-	for name := range strings.SplitSeq(member.GetTags()[tag], ",") {
+// declaredIn returns the valid entries of a member's TagTopics.
+func declaredIn(member *membership.Member) (names []string) {
+	for name := range strings.SplitSeq(member.GetTags()[TagTopics], ",") {
 		if name != "" && metadata.ValidTopicPattern(name) == nil {
 			names = append(names, name)
 		}
@@ -57,17 +54,13 @@ func declaredIn(member *membership.Member, tag string) (names []string) {
 }
 
 // isDeclared reports whether the members' tags ask for a topic to be tracked: a running member has a pattern that
-// matches it, and none has partition actors for it. The tags show that sooner than the metadata, and at any feature
-// level.
+// matches it, and no old registration has partition actors for it. The tags show that sooner than the metadata.
 func (n *nodeMonitor) isDeclared(topic string) (declared bool) {
 	for _, member := range n.view.Sorted() {
 		if !member.Up() {
 			continue
 		}
-		if slices.Contains(declaredIn(member, TagPartitionActors), topic) {
-			return false
-		}
-		declared = declared || (&metadata.Node{TopicPatterns: declaredIn(member, TagTopics)}).Declares(topic)
+		declared = declared || (&metadata.Node{TopicPatterns: declaredIn(member)}).Declares(topic)
 	}
 	return declared && !n.m.cache.state.HasActors(topic)
 }

@@ -9,7 +9,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/logsettings"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -35,8 +34,7 @@ func (r *topicRequests) settleRecords(request *partition.CreateTopic) (*partitio
 	case isAsked:
 		hasRecords = asked == "true"
 	default:
-		hasRecords = r.m.monitor.prefersRecords(request.GetName()) ||
-			r.m.cache.state.MinFeatureLevel() >= featurelevel.KeyHashes && r.m.monitor.storesInFiles(request.GetName())
+		hasRecords = r.m.monitor.prefersRecords(request.GetName()) || r.m.monitor.storesInFiles(request.GetName())
 	}
 	if !hasRecords {
 		return request, nil
@@ -98,7 +96,7 @@ func (n *nodeMonitor) prefersRecords(topic string) bool {
 		if preferring == "" || !member.Up() {
 			continue
 		}
-		patterns := declaredIn(member, TagTopics)
+		patterns := declaredIn(member)
 		first := slices.IndexFunc(patterns, func(pattern string) bool { return metadata.MatchTopic(pattern, topic) })
 		if first >= 0 && patterns[first] == preferring {
 			return n.isDeclared(topic)
@@ -112,7 +110,7 @@ func (n *nodeMonitor) prefersRecords(topic string) bool {
 func (n *nodeMonitor) storesInFiles(topic string) bool {
 	for _, member := range n.view.Sorted() {
 		matches := func(pattern string) bool { return metadata.MatchTopic(pattern, topic) }
-		first := slices.IndexFunc(declaredIn(member, TagTopics), matches)
+		first := slices.IndexFunc(declaredIn(member), matches)
 		own := strings.Split(member.GetTags()[tagOwnStorage], ",")
 		if member.Up() && slices.Contains(own, strconv.Itoa(first)) {
 			return false

@@ -63,14 +63,3 @@ func checkChange(t *metadata.Topic, update *metadata.UpdateTopicConfig) error {
 	}
 	return logsettings.CheckCompaction(all)
 }
-
-// newestSetting returns the setting that needs the highest feature level, and that level. It returns nil and 0 if the
-// previous release can read them all.
-func newestSetting(settings []*metadata.TopicSetting) (newest *metadata.TopicSetting, level uint32) {
-	for _, s := range settings {
-		if needed := logsettings.Level(s.GetKey()); needed > level {
-			newest, level = s, needed
-		}
-	}
-	return newest, level
-}

@@ -12,7 +12,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/logsettings"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -108,7 +107,7 @@ func (r *topicRequests) createTopic(ctx actor.Context, request *partition.Create
 	t = &metadata.Topic{Name: request.GetName(), ReplicationFactor: factor, MinIsr: cmp.Or(request.GetMinIsr(), factor/2+1), Tracked: state.WouldTrack(request.GetName())}
 	command := &metadata.CreateTopic{
 		Name: t.Name, ReplicationFactor: factor, MinIsr: t.MinIsr, UncleanElection: request.GetUncleanElection(), Id: request.GetId(), EpochFloor: &floor,
-		Settings: settingsOf(request), MinimumRule: minimumRuleOf(request, state.MinFeatureLevel()),
+		Settings: settingsOf(request), MinimumRule: minimumRuleOf(request),
 	}
 	if t.Tracked && !request.GetAdopt() {
 		command.Cluster = r.m.cfg.topicCluster()
@@ -143,11 +142,8 @@ func checkShare(state metadata.State, given *partition.Share, topics int, replic
 	return nil
 }
 
-func minimumRuleOf(request *partition.CreateTopic, level uint32) metadata.MinimumRule {
-	switch {
-	case level < featurelevel.MinimumRules:
-		return metadata.MinimumRule_MINIMUM_RULE_UNKNOWN
-	case request.GetMinIsr() != 0:
+func minimumRuleOf(request *partition.CreateTopic) metadata.MinimumRule {
+	if request.GetMinIsr() != 0 {
 		return metadata.MinimumRule_MINIMUM_RULE_CHOSEN
 	}
 	return metadata.MinimumRule_MINIMUM_RULE_FOLLOWS

@@ -16,7 +16,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -114,9 +113,7 @@ func NewHost(s Settings, kindType metadata.KindType, clusterID string, meta *act
 }
 
 // handsOver reports whether waiting messages go to the successors of the kind's actors.
-func (h *Host) handsOver() bool {
-	return !h.settings.OfRuntime && h.level.Load() >= featurelevel.Handovers
-}
+func (h *Host) handsOver() bool { return !h.settings.OfRuntime }
 
 func (h *Host) isResizable() bool { return h.settings.Resizable && h.handsOver() }
 

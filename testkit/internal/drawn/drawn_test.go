@@ -22,7 +22,7 @@ var (
 type release struct{ name, commit string }
 
 // lastRelease is the one to compare with.
-var lastRelease = release{"0.12", "09e5ea3f"}
+var lastRelease = release{"0.13", "eda293f3"}
 
 // TestDrawnWorkloads fails for each mix in which a sort of caller fares clearly worse than on the last release.
 func TestDrawnWorkloads(t *testing.T) {

@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/status/schema"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/ringactor"
@@ -190,20 +189,4 @@ func TestScenarioANodeWithManyKindsWithdrawsAConflictingOne(t *testing.T) {
 		acceptTypes(c.World, renamed.kind)
 		c.Require("the node announces the kind again", runs() == 1, "it runs %d further kinds", runs())
 	}, others...)
-}
-
-func TestScenarioTypesAreRecordedWhenAnUpgradeEnds(t *testing.T) {
-	playPrograms(t, nil, func(w *testkit.World, deploy func(...ringactor.Kind)) {
-		old := &metadata.Node{NodeId: 9, Replica: 9, Generation: 1, Address: "n9:9093", FeatureLevel: featurelevel.AcceptedTypes - 1}
-		proposeThrough(w, w.Node(1), &metadata.RegisterNode{Node: old})
-		deploy(inCents.kind)
-		c := &walletCluster{w, map[int]walletProgram{1: inCents}}
-		c.expect("the kind is served during the upgrade", 500, nil)
-		w.Require("nothing new is stored during the upgrade", w.View().Table().Kind("wallet").TypesRevision == 0, "it has types")
-		proposeThrough(w, w.Node(1), &metadata.DeregisterNode{NodeId: 9, Generation: 1})
-		c.expect("the kind is served after the upgrade", 0, nil)
-		deploy(renamed.kind)
-		c.programs[1] = renamed
-		c.expect("no node serves the kind", 0, ringactor.ErrUnavailable)
-	})
 }

@@ -165,7 +165,6 @@ func (p *backupParts) Read(b []byte) (int, error) {
 
 func (p *backupParts) write(out io.Writer, head recovery.Header) error {
 	head.HasLogs = p.part.HasLogs
-	head.HasManyRecords = p.part.HasManyRecords
 	w, err := recovery.NewWriter(out, head)
 	if err != nil {
 		return err

@@ -14,7 +14,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/status/schema"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/api/admin/internal/backend"
@@ -32,21 +31,6 @@ const (
 	resizePatience = 6 * time.Second
 	resizePoll     = 50 * time.Millisecond
 )
-
-// requireLevel refuses a change unless all nodes have a feature level.
-func (s kindHandlers) requireLevel(r *http.Request, level uint32) error {
-	nodes, err := backend.Query[*metadata.NodeList](r.Context(), s.backend, &metadata.ListNodes{}, false)
-	if err != nil {
-		return err
-	}
-	for _, n := range nodes.GetNodes() {
-		if n.GetFeatureLevel() < level {
-			return &client.Error{Code: client.CodeRefused, Message: fmt.Sprintf(
-				"node %d has feature level %d, and the change needs %d: upgrade or remove the node first", n.GetNodeId(), n.GetFeatureLevel(), level)}
-		}
-	}
-	return nil
-}
 
 // updateKind changes the replication factor of a kind, whether it splits by itself, or which types it accepts.
 func (s kindHandlers) updateKind(_ http.ResponseWriter, r *http.Request, decode func(*client.KindUpdate) error) (*client.KindStatus, error) {
@@ -100,9 +84,6 @@ func (s kindHandlers) resizeKind(r *http.Request, k *metadata.Kind, update clien
 	if update != (client.KindUpdate{Partitions: update.Partitions}) {
 		return nil, invalid("give partitions without other settings")
 	}
-	if err := s.requireLevel(r, featurelevel.Handovers); err != nil {
-		return nil, err
-	}
 	poll := time.NewTicker(resizePoll)
 	defer poll.Stop()
 	for range resizePatience / resizePoll {
@@ -123,9 +104,6 @@ func (s kindHandlers) resizeKind(r *http.Request, k *metadata.Kind, update clien
 
 // acceptTypes returns the command with which a kind accepts the types of the running programs that conflict.
 func (s kindHandlers) acceptTypes(r *http.Request, k *metadata.Kind) (*metadata.AcceptTypes, error) {
-	if err := s.requireLevel(r, featurelevel.AcceptedTypes); err != nil {
-		return nil, err
-	}
 	o := s.cluster.overview(r.Context())
 	if o.err != nil {
 		return nil, o.err

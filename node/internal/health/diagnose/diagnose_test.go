@@ -16,7 +16,7 @@ func healthy() Facts {
 	f := Facts{Self: 1, Joined: true, Leader: 1}
 	for id := uint64(1); id <= 3; id++ {
 		f.Nodes = append(f.Nodes, Node{
-			ID: id, Address: "host:9093", State: client.StateAlive, Registered: true, Voter: true, Weight: 1, Kinds: []string{"cart"}, Version: "v1.0.0", FeatureLevel: 13,
+			ID: id, Address: "host:9093", State: client.StateAlive, Registered: true, Voter: true, Weight: 1, Kinds: []string{"cart"}, Version: "v1.0.0", FeatureLevel: 14,
 			Replica: &Replica{DiskFree: 1 << 40},
 		})
 	}
@@ -59,16 +59,16 @@ func TestFindings(t *testing.T) {
 			f.Nodes[1].Replica.ClockOffset, f.Nodes[1].Replica.ClockError = 2*time.Second, 2*time.Second
 		}, client.VerdictHealthy, nil},
 		"upgrade":             {func(f *Facts) { f.Nodes[1].Version = "v1.1.0" }, client.VerdictDegraded, []string{"version_skew [] node 2 runs v1.1.0|finish"}},
-		"old feature level":   {func(f *Facts) { f.Nodes[1].FeatureLevel = 12 }, client.VerdictDegraded, []string{"version_skew [2] level 13 yet, so the cluster uses level 12|upgrade node 2"}},
+		"old feature level":   {func(f *Facts) { f.Nodes[1].FeatureLevel = 13 }, client.VerdictDegraded, []string{"version_skew [2] level 14 yet, so the cluster uses level 13|upgrade node 2"}},
 		"dead node":           {func(f *Facts) { f.Nodes[1].State = client.StateDead }, client.VerdictDegraded, []string{"node_down [2] does not answer any more|drain 2\" and then \"rivven-node members remove 2"}},
 		"killed a moment ago": {func(f *Facts) { f.Nodes[1].Replica = nil }, client.VerdictDegraded, []string{"node_down [2] at the moment|ask again"}},
 		"old feature level on a stopped node": {func(f *Facts) {
-			f.Nodes[1].State, f.Nodes[1].FeatureLevel = client.StateLeft, 12
-		}, client.VerdictDegraded, []string{"node_down [2] was stopped|", "version_skew [2] uses level 12|upgrade node 2"}},
+			f.Nodes[1].State, f.Nodes[1].FeatureLevel = client.StateLeft, 13
+		}, client.VerdictDegraded, []string{"node_down [2] was stopped|", "version_skew [2] uses level 13|upgrade node 2"}},
 		"release below the floor": {func(f *Facts) {
-			f.Nodes[1].State, f.Nodes[1].FeatureLevel = client.StateUnknown, 11
+			f.Nodes[1].State, f.Nodes[1].FeatureLevel = client.StateUnknown, 12
 		}, client.VerdictDegraded, []string{
-			"node_down [2] too old: it has feature level 11|release of the other nodes", "version_skew [2] uses level 12|upgrade node 2",
+			"node_down [2] too old: it has feature level 12|release of the other nodes", "version_skew [2] uses level 13|upgrade node 2",
 		}},
 		"release that went back too late": {func(f *Facts) {
 			f.Nodes[1].State, f.Nodes[1].TooOld = client.StateLeft, true

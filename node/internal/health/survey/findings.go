@@ -30,7 +30,7 @@ func (v *View) findings() []client.Finding {
 		return nil
 	}
 	return slices.Concat(v.replicaFindings(), v.lostFindings(), v.stateFindings(), v.leaderFindings(), v.splitFindings(), v.topicFindings(),
-		v.programFindings(), v.tokenFindings(), v.ledgerFindings(), v.reportedFindings())
+		v.tokenFindings(), v.ledgerFindings(), v.reportedFindings())
 }
 
 func groupCount(n int) string { return plural.Of(n, "group") }

@@ -2,16 +2,13 @@ package survey
 
 import (
 	"fmt"
-	"slices"
 
-	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
-// minimumFindings names the topics with a minimum below a majority that nobody is known to have chosen. It waits for the
-// end of an upgrade, because the metadata couldn't store an operator's answer before.
+// minimumFindings names the topics with a minimum below a majority that nobody is known to have chosen.
 func (v *View) minimumFindings() []client.Finding {
 	f := client.Finding{Cause: client.CauseTopicMinimumLow}
 	var first *metadata.Topic
@@ -25,7 +22,7 @@ func (v *View) minimumFindings() []client.Finding {
 		}
 		f.Topics = append(f.Topics, c.Name)
 	}
-	if first == nil || v.isUpgrading(featurelevel.MinimumRules) {
+	if first == nil {
 		return nil
 	}
 	f.Message = fmt.Sprintf("a minority of the copies can acknowledge writes in %s, such as %s (%d of %d)",
@@ -33,9 +30,4 @@ func (v *View) minimumFindings() []client.Finding {
 	f.NextStep = fmt.Sprintf(`make the minimum a majority with "rivven-node topics update %s --min-in-sync 0", `+
 		`or confirm it with "--min-in-sync %d"`, first.Name, first.MinIsr)
 	return []client.Finding{f}
-}
-
-// isUpgrading reports whether a registered node lacks a feature level.
-func (v *View) isUpgrading(level uint32) bool {
-	return slices.ContainsFunc(v.nodes, func(n *node) bool { return n.record != nil && n.record.FeatureLevel < level })
 }

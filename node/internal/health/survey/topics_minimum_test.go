@@ -10,22 +10,18 @@ import (
 
 func TestLowMinimumThatNobodyHasChosenIsAFinding(t *testing.T) {
 	for name, tc := range map[string]struct {
-		minimum, level uint32
-		rule           metadata.MinimumRule
-		isFinding      bool
+		minimum   uint32
+		rule      metadata.MinimumRule
+		isFinding bool
 	}{
-		"stored":            {1, 13, metadata.MinimumRule_MINIMUM_RULE_UNKNOWN, true},
-		"a majority":        {2, 13, metadata.MinimumRule_MINIMUM_RULE_UNKNOWN, false},
-		"confirmed":         {1, 13, metadata.MinimumRule_MINIMUM_RULE_CHOSEN, false},
-		"about to rise":     {1, 13, metadata.MinimumRule_MINIMUM_RULE_FOLLOWS, false},
-		"during an upgrade": {1, 12, metadata.MinimumRule_MINIMUM_RULE_UNKNOWN, false},
+		"stored":        {1, metadata.MinimumRule_MINIMUM_RULE_UNKNOWN, true},
+		"a majority":    {2, metadata.MinimumRule_MINIMUM_RULE_UNKNOWN, false},
+		"confirmed":     {1, metadata.MinimumRule_MINIMUM_RULE_CHOSEN, false},
+		"about to rise": {1, metadata.MinimumRule_MINIMUM_RULE_FOLLOWS, false},
 	} {
 		f := newTopicFixture()
 		f.t.MinIsr = tc.minimum
 		f.t.MinimumRule = tc.rule
-		for _, n := range f.nodes {
-			n.record.FeatureLevel = tc.level
-		}
 		f.current = true
 		f.judgeTopics()
 		got := fmt.Sprint(f.topicFindings())

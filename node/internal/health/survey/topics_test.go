@@ -49,6 +49,7 @@ func (f topicFixture) undeclare(ids ...uint64) {
 // move replaces node 2 by node 3, which last advanced some time ago.
 func (f topicFixture) move(startedMs int64, ago time.Duration) {
 	f.t.ReplicationFactor, f.t.MinIsr, f.p.Isr = 2, 1, []uint64{1, 2}
+	f.t.MinimumRule = metadata.MinimumRule_MINIMUM_RULE_CHOSEN
 	f.p.Move = &metadata.PartitionMove{Origin: []uint64{1, 2}, Target: []uint64{1, 3}, StartedMs: startedMs}
 	f.p.Copies[2].Progress = &metadata.CopyProgress{Offset: 4, Goal: 9, AtMs: f.now.Add(-ago).UnixMilli()}
 }

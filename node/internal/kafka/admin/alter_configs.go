@@ -115,7 +115,7 @@ func (h *Handlers) alterTopic(ctx context.Context, c *wire.Call, a alteration, o
 		return errcode.Refuse(kerr.InvalidConfig, "%v", kafkasettings.ErrCompactionIsFixed)
 	}
 	in.complete(change, a.Configs)
-	update := updateOf(change, in.level)
+	update := updateOf(change)
 	if options.onlyChecks || update == (topic.Update{}) {
 		return nil
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/kafkasettings"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/errcode"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/records"
@@ -123,13 +122,13 @@ func checkEdits(edits []edit) error {
 }
 
 // updateOf returns the zero Update if there is nothing to do.
-func updateOf(change *kafkasettings.Change, level uint32) (u topic.Update) {
+func updateOf(change *kafkasettings.Change) (u topic.Update) {
 	if removed := change.Removed(); len(removed)+len(change.Written) > 0 {
 		u.Settings = &topic.SettingsChange{Set: change.Written, Remove: removed}
 	}
 	switch {
 	case !change.SetsMinInSync:
-	case change.MinInSyncFollows && level >= featurelevel.MinimumRules:
+	case change.MinInSyncFollows:
 		u.MinInSyncFollows = true
 	default:
 		u.MinInSync = change.MinInSync

@@ -12,8 +12,6 @@ import (
 // inheritance lets the copies of logs.defaults in topics behave like a broker's settings. Package kafkasettings has the rules.
 type inheritance struct {
 	defaults map[string]string
-	// level is the cluster's feature level.
-	level uint32
 	// cleansAll gives every new topic with the policy compact,delete a cleaner.
 	cleansAll bool
 }
@@ -22,7 +20,6 @@ func (h *Handlers) inheritance() inheritance {
 	cfg := h.Node.Config()
 	return inheritance{
 		defaults:  cfg.LogDefaults,
-		level:     h.Brokers.Current().State.MinFeatureLevel(),
 		cleansAll: cfg.Kafka.CompactDelete != "expire",
 	}
 }

@@ -87,7 +87,7 @@ func (h *Handlers) createTopic(ctx context.Context, c *wire.Call, t kmsg.CreateT
 	config := topic.Config{
 		Partitions:        created.partitions,
 		ReplicationFactor: max(int(t.ReplicationFactor), 0),
-		MinInSync:         updateOf(settings, in.level).MinInSync,
+		MinInSync:         updateOf(settings).MinInSync,
 		UncleanElection:   settings.UncleanElection,
 		Settings:          new(topic.Settings(settings.Settings)),
 	}

@@ -61,7 +61,8 @@ func (g group) countPlainCommit() *groupspb.Order {
 	return &groupspb.Order{PlainCommits: mark.PlainCommits}
 }
 
-// replaces reports whether a transaction's offset was sent after another one. Below feature level 13 it has no order, and always wins.
+// replaces reports whether a transaction's offset was sent after another one. One that was stored below feature level 13
+// has no order, and always wins.
 func replaces(order, other *groupspb.Order) bool {
 	return order == nil || cmp.Or(cmp.Compare(order.PlainCommits, other.GetPlainCommits()), cmp.Compare(order.Sent, other.GetSent())) >= 0
 }

@@ -55,7 +55,7 @@ func (c *Client) CommitInTransaction(ctx context.Context, group string, who *gro
 		_, err := c.ledger(c.system).Join(ctx, m)
 		return err
 	}
-	check := &groupspb.CheckCommit{Caller: who, Topics: topics, Owner: c.user, WantsOrder: c.ledger(c.system).TakesEntries()}
+	check := &groupspb.CheckCommit{Caller: who, Topics: topics, Owner: c.user, WantsOrder: true}
 	plainCommits, err := c.checkTransaction(ctx, group, check)
 	var offsets *ledger.Join
 	if err == nil {
@@ -85,9 +85,6 @@ func countOffsets(topics []*groupspb.TopicOffsets) (count int) {
 
 // encodeOffsets returns a Join with an entry for each partition.
 func encodeOffsets(check *groupspb.CheckCommit, plainCommits uint64) (*ledger.Join, error) {
-	if !check.WantsOrder {
-		return encodeAsMessage(check)
-	}
 	join, owner := &ledger.Join{}, check.Owner
 	for _, t := range check.Topics {
 		for _, o := range t.Offsets {
@@ -103,14 +100,6 @@ func encodeOffsets(check *groupspb.CheckCommit, plainCommits uint64) (*ledger.Jo
 		}
 	}
 	return join, nil
-}
-
-// encodeAsMessage is for a cluster that still has a node below feature level 13.
-func encodeAsMessage(check *groupspb.CheckCommit) (*ledger.Join, error) {
-	offsets := &groupspb.TransactionalOffsets{Topics: check.Topics, Owner: check.Owner}
-	offsets.Padding = make([]byte, max(countOffsets(check.Topics)*ledger.MinEntryBytes-proto.Size(offsets), 0))
-	message, err := proto.Marshal(offsets)
-	return &ledger.Join{Message: message}, err
 }
 
 // checkTransaction returns the count of the group's mark.

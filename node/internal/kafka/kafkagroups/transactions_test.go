@@ -30,21 +30,17 @@ type stagedLedger struct {
 	onJoin, onRead func()
 	// outage is the error for all requests, or nil.
 	outage error
-	// isOld stands for a cluster below feature level 13.
-	isOld bool
-	sent  uint64
+	sent   uint64
 }
-
-func (l *stagedLedger) TakesEntries() bool { return !l.isOld }
 
 func (l *stagedLedger) Join(_ context.Context, j *ledger.Join) (uint64, error) {
 	l.isDoomed = l.isDoomed || j.Doom
-	if j.Message != nil || j.Entries != nil {
+	if j.Entries != nil {
 		l.sent++
 		for _, e := range j.Entries {
 			e.Key, e.Sent = "", l.sent
 		}
-		l.parcels = append(l.parcels, &ledger.Parcel{Messages: [][]byte{j.Message}, Entries: j.Entries})
+		l.parcels = append(l.parcels, &ledger.Parcel{Entries: j.Entries})
 		if l.onJoin != nil {
 			l.onJoin()
 		}
@@ -260,12 +256,11 @@ func TestOffsetThatWasSentLastWins(t *testing.T) {
 
 func TestOffsetsGoOnThroughTheUpgrade(t *testing.T) {
 	onStage(t, func(s stage) {
-		s.isOld = true
+		// Format 1 of the ledger has one message with all offsets, and no order.
 		s.sendAndCommit(offsetsAt(0, 1), offsetsAt(1, 1))
-		if size := len(s.parcels[0].Messages[0]); size < 2*ledger.MinEntryBytes {
-			s.t.Errorf("an older ledger counts only %d bytes for two offsets", size)
-		}
-		s.isOld = false
+		message, err := proto.Marshal(&groupspb.TransactionalOffsets{Topics: []*groupspb.TopicOffsets{offsetsAt(0, 1), offsetsAt(1, 1)}})
+		s.must(err)
+		s.parcels[0].Messages, s.parcels[0].Entries = [][]byte{message}, nil
 		s.sendAndCommit(offsetsAt(1, 2))
 		s.expectCurrent("orders/0=1 orders/1=2")
 		s.deliver()

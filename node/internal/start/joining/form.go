@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/remote/transport"
 )
 
 // askTimeout limits one question to a peer. It is shorter than contactValidity.
@@ -47,11 +48,19 @@ func (b *bootstrap) onResolved(ctx actor.Context, address string, res any, err e
 	case resolved == nil:
 		b.view.setContact(address, nil, "the remote gave no answer", now)
 	case resolved.Err != nil:
-		b.view.setContact(address, nil, resolved.Err.Error(), now)
+		b.view.setContact(address, nil, whyUnresolved(resolved.Err), now)
 	default:
 		b.view.setContact(address, resolved.Peer, "", now)
 		b.decide(ctx)
 	}
+}
+
+// whyUnresolved adds the next step to a refusal for the wire version, because an old release's own text has none.
+func whyUnresolved(err error) string {
+	if closed, ok := errors.AsType[*transport.CloseError](err); ok && closed.Code == transport.CodeVersion {
+		return err.Error() + " (a node can join only a cluster that runs its own release or the previous one)"
+	}
+	return err.Error()
 }
 
 func bootstrapAt(address string) *actor.PID { return actor.NewPID(address, actors.NameBootstrap) }

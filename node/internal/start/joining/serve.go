@@ -9,7 +9,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 )
 
 // serve answers other nodes. What a message says about its sender must match the sender's certificate and Hello.
@@ -18,7 +17,7 @@ func (b *bootstrap) serve(ctx actor.Context, in *actors.Inbound) {
 	case *Report:
 		b.serveReport(ctx, in.Peer, m)
 	case *Join:
-		if b.requireMember(ctx) && b.requireSender(ctx, in.Peer, m.GetCandidate()) && b.requireLevel(ctx, in.Peer, m) {
+		if b.requireMember(ctx) && b.requireSender(ctx, in.Peer, m.GetCandidate()) {
 			b.requireNewest(ctx, in.Peer, func() { b.serveJoin(ctx, in.Peer, m) })
 		}
 	case *ConfirmMember:
@@ -51,16 +50,6 @@ func (b *bootstrap) requireSender(ctx actor.Context, peer *actors.PeerInfo, c *C
 		b.refuseJoin(ctx, peer, &JoinRefused{Message: err.Error()})
 	}
 	return err == nil
-}
-
-// requireLevel refuses a release from before the previous one, which would stay behind as a learner that gets no entries.
-func (b *bootstrap) requireLevel(ctx actor.Context, peer *actors.PeerInfo, m *Join) bool {
-	if !b.cfg.HoldsMetadata || !peer.IsOlder || m.GetFeatureLevel() >= featurelevel.Floor {
-		return true
-	}
-	b.refuseJoin(ctx, peer, &JoinRefused{Message: fmt.Sprintf(
-		"node %d runs a release from before feature level %d: upgrade it to the release of the other nodes", peer.NodeID, featurelevel.Floor)})
-	return false
 }
 
 // serveJoin adds the candidate as a learner, or as an observer if there are enough replicas. If its replica is a member already, only the answer is sent again.

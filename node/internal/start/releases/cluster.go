@@ -2,8 +2,10 @@ package releases
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -21,6 +23,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/remote"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
+	"github.com/hupe1980/rivven-cluster/remote/transport"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -31,8 +34,8 @@ const answerTimeout = 3 * time.Second
 // file, so the old program can start again.
 //
 // It asks the running peers for the registered nodes, but only while the data directory has no recorded level. If none
-// answers, the whole cluster was stopped and may start with this release. Should older nodes run after all, the [Gate]
-// refuses them. A directory or an address that can't be used is left for the start itself to report.
+// answers, the whole cluster was stopped and may start with this release. Should older nodes run after all, the wire
+// versions refuse them. A directory or an address that can't be used is left for the start itself to report.
 func CheckCluster(dataDir string, settings wiring.Settings, certificates certs.Source) error {
 	lock, err := logstore.LockDirectory(dataDir)
 	if err != nil {
@@ -54,8 +57,17 @@ type answer struct {
 	nodes []*metadata.Node
 }
 
-// judge goes by the newest copy of the metadata, since a node that was away has old registrations.
-func judge(answers []answer) error {
+// judge goes by the newest copy of the metadata, since a node that was away has old registrations. A peer from before the
+// previous release can't answer, because it shares no wire version with this one. refusing has the addresses of such peers.
+func judge(answers []answer, refusing []string) error {
+	if len(answers) == 0 && len(refusing) > 0 {
+		slices.Sort(refusing)
+		return fmt.Errorf("this release joins a running cluster only from feature level %d on, "+
+			"and shares no wire version with the release that runs at %s: "+
+			"start the old program again, and upgrade all nodes to the release with level %[1]d; "+
+			"or stop all nodes, and start them with this release; nothing in the data directory was changed",
+			featurelevel.Floor, strings.Join(slices.Compact(refusing), ", "))
+	}
 	var newest answer
 	var running, tooOld []uint64
 	for _, a := range answers {
@@ -84,9 +96,10 @@ func judge(answers []answer) error {
 
 // askPeers connects under the identity of the node's last process, from an actor system of its own. A higher generation
 // would make the peers take the unchanged directory for an old copy at the next start.
-func askPeers(id logstore.Identity, settings wiring.Settings, certificates certs.Source, addresses []string) []answer {
+func askPeers(id logstore.Identity, settings wiring.Settings, certificates certs.Source, addresses []string,
+) (answers []answer, refusing []string) {
 	if len(addresses) == 0 {
-		return nil
+		return nil, nil
 	}
 	system := live.NewSystem(actors.WithLogger(zap.NewNop()))
 	defer system.Shutdown()
@@ -97,7 +110,7 @@ func askPeers(id logstore.Identity, settings wiring.Settings, certificates certs
 			DirectoryID: id.DirectoryID, Generation: id.Generation, PreviousGeneration: id.Generation,
 		}))
 	if err != nil {
-		return nil
+		return nil, nil
 	}
 	defer connections.Shutdown(false)
 	ctx, cancel := context.WithTimeout(context.Background(), answerTimeout)
@@ -108,7 +121,7 @@ func askPeers(id logstore.Identity, settings wiring.Settings, certificates certs
 		r.asking.Go(func() { r.askName(ctx, address) })
 	}
 	r.asking.Wait()
-	return r.answers
+	return r.answers, r.refusing
 }
 
 // round asks all peers at the same time.
@@ -118,8 +131,9 @@ type round struct {
 	self   uint64
 	asking sync.WaitGroup
 
-	mu      sync.Mutex
-	answers []answer
+	mu       sync.Mutex
+	answers  []answer
+	refusing []string // the addresses of peers that share no wire version with this node
 }
 
 // askName asks each node behind an address, whose host name may stand for several.
@@ -136,6 +150,12 @@ func (r *round) askName(ctx context.Context, address string) {
 
 func (r *round) ask(ctx context.Context, address string) {
 	peer, err := r.remote.Resolve(ctx, address)
+	if closed, ok := errors.AsType[*transport.CloseError](err); ok && closed.Code == transport.CodeVersion {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.refusing = append(r.refusing, address)
+		return
+	}
 	if err != nil || peer.NodeID == r.self {
 		return
 	}

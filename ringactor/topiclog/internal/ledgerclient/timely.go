@@ -94,9 +94,7 @@ func (c *Client) sendTimely(ctx context.Context, request producersRequest, who *
 ) (_ proto.Message, mayHaveEffect bool, _ error) {
 	env := actors.EnvOf(c.system.Root)
 	arrival := env.Boot() - ledger.Waited(ctx)
-	if c.TakesEntries() {
-		request = naming(request, c.hints.before(arrival, request.GetId(), who))
-	}
+	request = naming(request, c.hints.before(arrival, request.GetId(), who))
 	for range maxRounds {
 		sentAt := env.Boot()
 		answer, err := c.repeat(ctx, request, &mayHaveEffect)

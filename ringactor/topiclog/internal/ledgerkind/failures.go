@@ -56,12 +56,12 @@ func (b book) noteFailure(number uint64, fate ledger.Fate) {
 		failures.Lost = Bitmap(failures.Lost).With(number)
 	}
 	failureItems.Put(b.turn, number/BlockSize, failures)
-	if !exists && b.isSecond() {
+	if !exists {
 		b.packOldest()
 	}
 }
 
-// packOldest fills at most one pack. Each new block calls it, so it also works off what firstFormat has left.
+// packOldest fills at most one pack. Each new block calls it, so it also works off what format 1 has left.
 func (b book) packOldest() {
 	var index uint64
 	var p *pack

@@ -1,7 +1,12 @@
 package ledgerkind
 
 import (
+	"encoding/json"
+	"errors"
+	"maps"
 	"math/rand/v2"
+	"os"
+	"slices"
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/internal/messages/ledger"
@@ -11,14 +16,21 @@ import (
 func TestEveryFateSurvivesPacking(t *testing.T) {
 	d := newDesk(t)
 	d.low[lowered.NumbersPerBlock] = 2
-	d.hasSecondLevel = false
+	// The ledger has five packs' worth of blocks, none of them packed. Its first transaction is still open.
+	d.resume("aborts-level-12")
+	var fates map[uint64]ledger.Fate
+	recorded, err := os.ReadFile("testdata/old/aborts-level-12-fates.json")
+	if err := errors.Join(err, json.Unmarshal(recorded, &fates)); err != nil {
+		t.Fatal(err)
+	}
 	r := rand.New(rand.NewPCG(1, 2))
-	slow, who := d.init("slow"), d.init("p")
-	fates := map[uint64]ledger.Fate{d.begin("slow", slow): ledger.Aborted}
-	for i := range 10 * packBlocks {
-		d.hasSecondLevel = i > 5*packBlocks
-		if i == 8*packBlocks { // its block is packed by now
-			d.end("slow", slow, false)
+	who := d.init("p")
+	for i := range 5 * packBlocks {
+		if i == 3*packBlocks { // its block is packed by now
+			slow := slices.Min(slices.Collect(maps.Keys(fates)))
+			d.hasFate(slow, ledger.Open)
+			d.init("slow")
+			fates[slow] = ledger.Aborted
 			fates[d.begin("p", who)] = ledger.Lost
 			d.origin++
 			who = d.init("p")

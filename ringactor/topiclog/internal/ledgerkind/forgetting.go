@@ -38,7 +38,7 @@ func (a account) placeName() string {
 
 // put stores an account, with a place in its queue if it needs one.
 func (b book) put(a account) {
-	if b.isSecond() && a.QueuedMs == 0 && a.isIdle() {
+	if a.QueuedMs == 0 && a.isIdle() {
 		a.QueuedMs = max(a.Producer.UsedMs, 1)
 		queueItems.Put(b.turn, a.placeName(), &emptypb.Empty{})
 		length, _ := userItems.Get(b.turn, queueName(a.User))
@@ -118,7 +118,7 @@ func (b book) expireIDs(from string) {
 		case !a.isIdle():
 		case b.now()-a.Producer.UsedMs > ledger.IdleLimit.Milliseconds():
 			b.forget(a)
-		case b.isSecond() && a.QueuedMs == 0: // firstFormat has stored it
+		case a.QueuedMs == 0: // format 1 has stored it
 			b.put(a)
 		}
 	}

@@ -72,11 +72,8 @@ func TestOnlyIDsInUseFillTheLedger(t *testing.T) {
 
 func TestIDsFromBeforeTheUpgradeMakeRoom(t *testing.T) {
 	d := newDesk(t)
-	d.hasSecondLevel = false
 	d.low[lowered.TransactionalIDs] = 2
-	d.initAs("", "older")
-	d.initAs("", "old")
-	d.hasSecondLevel = true
+	d.resume("ids-level-12") // it has the ids "older" and "old"
 	d.status()
 	d.initAs("", "new")
 	d.hasIDs("new", "old")

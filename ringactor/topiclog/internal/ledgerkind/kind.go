@@ -28,8 +28,8 @@ import (
 const (
 	// Key is the kind's only key.
 	Key = "0"
-	// The ledger takes secondFormat in its first turn at featurelevel.SecondLedger.
-	firstFormat, secondFormat = 1, 2
+	// A ledger that a release up to 0.12 has stored takes this format in its first turn.
+	format = 2
 
 	closeLostReminder, expiryReminder = "close lost", "expire ids"
 	deliveryCall, searchActivity      = "deliver", "search"
@@ -38,14 +38,14 @@ const (
 var (
 	accountItems = ringactor.Items[string, *Account]("accounts")            // by id
 	openItems    = ringactor.Items[uint64, *wrapperspb.StringValue]("open") // the id, by number
-	topicItems   = ringactor.Items[string, *Began]("topics")                // of open transactions, by numbered(topic)
+	topicItems   = ringactor.Items[string, *Began]("topics")                // only deleted: format 1 stored them by numbered(topic)
 	failureItems = ringactor.Items[uint64, *Failures]("failures")           // by block
 	parcelItems  = ringactor.Items[string, *ledger.Parcel]("parcels")       // by numbered(receiverName)
 	routeItems   = ringactor.Items[string, *Route]("routes")                // by receiverName
 	lossItems    = ringactor.Items[string, *ledger.Loss]("losses")          // by numbered(topic), with the first number
 	verdictItems = ringactor.Items[string, *Verdict]("verdicts")            // the same
 
-	// These need secondFormat, which no longer adds to topicItems.
+	// Format 1 has none of these.
 	entryItems = ringactor.Items[string, *ledger.Entry]("entries")         // by the parcel's name and the entry's key
 	packItems  = ringactor.Items[uint64, *wrapperspb.BytesValue]("packs")  // by the first block, divided by packBlocks
 	queueItems = ringactor.Items[string, *emptypb.Empty]("queues")         // by account.placeName
@@ -73,28 +73,27 @@ type Searcher func(ctx context.Context, n ringactor.Node, since time.Time) error
 // New returns the kind.
 func New(search Searcher) ringactor.Kind {
 	return newKind(search, func(t *turn.Turn) surroundings {
-		return surroundings{origin: turn.Origin(t), hasSecondLevel: turn.HasLevelSecondLedger(t), low: turn.Lowered(t)}
+		return surroundings{origin: turn.Origin(t), low: turn.Lowered(t)}
 	})
 }
 
 // surroundings is what a turn learns from its partition, and what a harness can't change.
 type surroundings struct {
-	origin         uint64
-	hasSecondLevel bool
-	low            *lowered.Limits
+	origin uint64
+	low    *lowered.Limits
 }
 
 func newKind(search Searcher, look func(*turn.Turn) surroundings) ringactor.Kind {
 	handle := func(t *ringactor.Turn, state *State, message proto.Message) (proto.Message, error) {
-		if state.Format > secondFormat {
+		if state.Format > format {
 			return nil, fmt.Errorf("the ledger has the format %d, but this version knows only %d: upgrade the node",
-				state.Format, secondFormat)
+				state.Format, format)
 		}
 		around := look((*turn.Turn)(t))
 		b := book{State: state, turn: t, low: around.low}
 		b.noticeOrigin(around.origin)
-		if around.hasSecondLevel && !b.isSecond() {
-			b.takeSecondFormat()
+		if b.Format < format {
+			b.takeFormat()
 		}
 		return b.dispatch(message)
 	}
@@ -117,11 +116,9 @@ type book struct {
 	low  *lowered.Limits
 }
 
-func (b book) isSecond() bool { return b.Format >= secondFormat }
-
-// takeSecondFormat leaves all items as they are. The sweep for idle ids gives the older accounts their places in a queue.
-func (b book) takeSecondFormat() {
-	b.Format = secondFormat
+// takeFormat leaves all items as they are. The sweep for idle ids gives the older accounts their places in a queue.
+func (b book) takeFormat() {
+	b.Format = format
 	if b.ExpiresIds {
 		b.turn.Remind(expiryReminder, 0, &ExpireIds{})
 	}
@@ -151,8 +148,6 @@ func (b book) dispatch(message proto.Message) (proto.Message, error) {
 		return b.parcelsOf(m), nil
 	case *ReadBlocks:
 		return b.readBlocks(m), nil
-	case *FindOldest:
-		return b.findOldest(m.Topic), nil
 	case *ReportLost:
 		return b.reportLost(m), nil
 	case *ledger.List:

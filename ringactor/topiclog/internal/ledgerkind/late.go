@@ -28,23 +28,16 @@ func (b book) elapsedMs() int64 { return turn.ElapsedMs((*turn.Turn)(b.turn)) }
 
 // raised returns a tally after one more change.
 func (b book) raised(t *Tally) *Tally {
-	if !b.isSecond() {
-		return nil
-	}
 	return &Tally{Count: t.GetCount() + 1, ElapsedMs: b.elapsedMs()}
 }
 
-// countsOf returns nil in firstFormat, whose clients may not know of counts.
 func (b book) countsOf(a account) *ledger.Counts {
-	if !b.isSecond() {
-		return nil
-	}
 	return &ledger.Counts{Inits: a.GetInits().GetCount(), Steps: a.GetSteps().GetCount(), Writes: a.GetWrites().GetCount()}
 }
 
 // checkSeen returns nil if a request has seen one of an account's tallies as it is.
 func (b book) checkSeen(a account, t *Tally, seen uint64) *ledger.Outdated {
-	if !b.isSecond() || seen == t.GetCount() {
+	if seen == t.GetCount() {
 		return nil
 	}
 	return &ledger.Outdated{Counts: b.countsOf(a), AgeMs: b.elapsedMs() - t.GetElapsedMs()}
@@ -60,6 +53,6 @@ func (b book) checkJoin(a account, m *ledger.Join) *ledger.Outdated {
 	return nil
 }
 
-// outdatedLevel answers a Join that is meant for the other format, while one of two nodes is learning of the new feature
-// level. Its age makes the sender treat the request as late, so the producer repeats it.
+// outdatedLevel answers a Join that is meant for format 1, from a node of 0.13 that hasn't loaded the feature level
+// yet. Its age makes the sender treat the request as late, so the producer repeats it.
 func outdatedLevel() *ledger.Outdated { return &ledger.Outdated{AgeMs: -time.Hour.Milliseconds()} }

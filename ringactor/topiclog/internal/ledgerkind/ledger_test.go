@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -16,6 +17,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/messages/ledger"
 	"github.com/hupe1980/rivven-cluster/internal/testhooks/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/harness/oldstates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
 )
 
@@ -35,7 +38,7 @@ type desk struct {
 
 func newDesk(t *testing.T) *desk {
 	low := &lowered.Limits{lowered.TransactionalIDs: 600, lowered.OpenTransactions: 20}
-	d := &desk{T: t, surroundings: surroundings{origin: 1, hasSecondLevel: true, low: low}}
+	d := &desk{T: t, surroundings: surroundings{origin: 1, low: low}}
 	search := func(_ context.Context, _ ringactor.Node, since time.Time) error {
 		d.searches = append(d.searches, since)
 		return nil
@@ -59,6 +62,12 @@ func newDesk(t *testing.T) *desk {
 	})
 	d.h = ringactor.NewHarness(t, d.kind, d.groups)
 	return d
+}
+
+// resume goes on from a ledger in format 1, which release 0.12 has stored.
+func (d *desk) resume(state string) {
+	d.Helper()
+	oldstates.Load(d, (*harness.Local)(reflect.ValueOf(d.h).Elem().FieldByName("local").UnsafePointer()), state)
 }
 
 func (d *desk) ask(request proto.Message) proto.Message {

@@ -88,7 +88,6 @@ func (b book) noticeOrigin(origin uint64) {
 	if hasGoneBack && first < b.era().End+eraRoom { // the era is very young, or a clock was wrong
 		first = (b.era().End+eraRoom+origin%eraSpread)/BlockSize*BlockSize + BlockSize
 	}
-	b.Format = max(b.Format, firstFormat)
 	b.Origin = origin
 	b.Eras = append(b.Eras, &Era{First: first, End: first})
 	switch {
@@ -134,11 +133,4 @@ func (b book) block(index uint64, failures *Failures) *Block {
 		open = nil
 	}
 	return &Block{Committed: committed, Aborted: aborted, Open: open}
-}
-
-func (b book) findOldest(topic string) *Began {
-	for _, began := range itemsOf(b, topicItems, topic) {
-		return began
-	}
-	return &Began{}
 }

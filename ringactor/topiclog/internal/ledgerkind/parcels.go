@@ -1,7 +1,6 @@
 package ledgerkind
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"slices"
@@ -49,24 +48,19 @@ func (b book) storeRoute(r *ledger.Receiver, route *Route) {
 
 // An addition is what a Join puts into a parcel.
 type addition struct {
-	message []byte
 	// entries has each key once.
 	entries []*ledger.Entry
 	// bytes is the weight that the parcel gains. It is negative if larger entries are replaced.
 	bytes int
 }
 
-func (a addition) isEmpty() bool { return len(a.message) == 0 && len(a.entries) == 0 }
+func (a addition) isEmpty() bool { return len(a.entries) == 0 }
 
 func (b book) additionOf(m *ledger.Join, number uint64) (added addition) {
 	if m.Receiver == nil {
 		return added
 	}
 	name := numbered(receiverName(m.Receiver), number)
-	if len(m.Message) > 0 && !b.endsWith(name, m.Message) {
-		added.message = m.Message
-		added.bytes = weightOf(m.Message)
-	}
 	hasKey := map[string]bool{}
 	for _, e := range slices.Backward(m.Entries) {
 		if hasKey[e.Key] {
@@ -82,26 +76,14 @@ func (b book) additionOf(m *ledger.Join, number uint64) (added addition) {
 	return added
 }
 
-// endsWith reports whether a message repeats the last one in a parcel.
-func (b book) endsWith(name string, message []byte) bool {
-	parcel, _ := parcelItems.Get(b.turn, name)
-	messages := parcel.GetMessages()
-	return len(messages) > 0 && bytes.Equal(messages[len(messages)-1], message)
-}
-
 func (b book) addToParcel(r *ledger.Receiver, number uint64, added addition) {
 	name := numbered(receiverName(r), number)
-	switch parcel, exists := parcelItems.Get(b.turn, name); {
-	case len(added.message) > 0:
-		parcelItems.Put(b.turn, name, &ledger.Parcel{Messages: append(parcel.GetMessages(), added.message)})
-	case !exists:
+	if _, exists := parcelItems.Get(b.turn, name); !exists {
 		parcelItems.Put(b.turn, name, &ledger.Parcel{})
 	}
-	if len(added.entries) > 0 {
-		sent := b.issue() // numbers keep rising through a restore or a repair
-		for _, e := range added.entries {
-			entryItems.Put(b.turn, name+" "+e.Key, &ledger.Entry{Value: e.Value, Sent: sent})
-		}
+	sent := b.issue() // numbers keep rising through a restore or a repair
+	for _, e := range added.entries {
+		entryItems.Put(b.turn, name+" "+e.Key, &ledger.Entry{Value: e.Value, Sent: sent})
 	}
 	route := b.routeOf(r)
 	route.Bytes = uint32(int(route.Bytes) + added.bytes)
@@ -171,7 +153,7 @@ func (b book) onDelivered(r *ledger.Receiver, outcome proto.Message) {
 				b.removeParcel(route, name, parcel)
 			}
 		}
-	case failure.Reason != "timeout" && b.isSecond():
+	case failure.Reason != "timeout":
 		b.turn.After(redeliveryPause, &Redeliver{Receiver: r})
 		return
 	}

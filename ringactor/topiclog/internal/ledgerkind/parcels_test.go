@@ -109,17 +109,9 @@ func TestProducerOutlivesItsLimits(t *testing.T) {
 
 func TestTransactionGoesOnThroughTheUpgrade(t *testing.T) {
 	d := newDesk(t)
-	d.hasSecondLevel = false
-	who := d.init("p")
-	old := &ledger.Join{Id: "p", Identity: who, MayAdd: true, Topics: []string{"orders"}, Receiver: group, Message: []byte("old")}
-	for range 2 { // the second is a repeat
-		answerTo[*ledger.Joined](d, old)
-	}
-	answerTo[*ledger.Outdated](d, sending("p", who, "early=1"))
-	if answerTo[*Began](d, &FindOldest{Topic: "orders"}).Ms == 0 {
-		t.Error("older nodes don't find the open transaction")
-	}
-	d.hasSecondLevel = true
+	d.resume("open-level-12") // the transaction of "p" has the message "old" for the group
+	who := answerTo[*ledger.Listing](d, &ledger.List{}).Producers[0].Identity
+	old := &ledger.Join{Id: "p", Identity: who, MayAdd: true, Receiver: group, Message: []byte("late")}
 	d.join(sending("p", who, "new=1"))
 	answerTo[*ledger.Outdated](d, old) // it would be delivered before the entry
 	d.end("p", who, true)

@@ -895,52 +895,7 @@ func (x *Fates) GetFates() []ledger.Fate {
 	return nil
 }
 
-// FindOldest asks when the oldest open transaction of a topic began. The answer is Began, which is empty if there is none.
-// Only nodes below feature level 13 send it.
-type FindOldest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Topic         string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *FindOldest) Reset() {
-	*x = FindOldest{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[13]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *FindOldest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*FindOldest) ProtoMessage() {}
-
-func (x *FindOldest) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[13]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use FindOldest.ProtoReflect.Descriptor instead.
-func (*FindOldest) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{13}
-}
-
-func (x *FindOldest) GetTopic() string {
-	if x != nil {
-		return x.Topic
-	}
-	return ""
-}
-
+// Began is an item of format 1: when an open transaction of a topic began.
 type Began struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Ms            int64                  `protobuf:"varint,1,opt,name=ms,proto3" json:"ms,omitempty"`
@@ -950,7 +905,7 @@ type Began struct {
 
 func (x *Began) Reset() {
 	*x = Began{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[14]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -962,7 +917,7 @@ func (x *Began) String() string {
 func (*Began) ProtoMessage() {}
 
 func (x *Began) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[14]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -975,7 +930,7 @@ func (x *Began) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Began.ProtoReflect.Descriptor instead.
 func (*Began) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{14}
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Began) GetMs() int64 {
@@ -996,7 +951,7 @@ type Decided struct {
 
 func (x *Decided) Reset() {
 	*x = Decided{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[15]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1008,7 +963,7 @@ func (x *Decided) String() string {
 func (*Decided) ProtoMessage() {}
 
 func (x *Decided) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[15]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1021,7 +976,7 @@ func (x *Decided) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decided.ProtoReflect.Descriptor instead.
 func (*Decided) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{15}
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Decided) GetNumber() uint64 {
@@ -1047,7 +1002,7 @@ type Overdue struct {
 
 func (x *Overdue) Reset() {
 	*x = Overdue{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[16]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1059,7 +1014,7 @@ func (x *Overdue) String() string {
 func (*Overdue) ProtoMessage() {}
 
 func (x *Overdue) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[16]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1072,7 +1027,7 @@ func (x *Overdue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Overdue.ProtoReflect.Descriptor instead.
 func (*Overdue) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{16}
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Overdue) GetNumber() uint64 {
@@ -1090,7 +1045,7 @@ type CloseLost struct {
 
 func (x *CloseLost) Reset() {
 	*x = CloseLost{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[17]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1102,7 +1057,7 @@ func (x *CloseLost) String() string {
 func (*CloseLost) ProtoMessage() {}
 
 func (x *CloseLost) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[17]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1115,7 +1070,7 @@ func (x *CloseLost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseLost.ProtoReflect.Descriptor instead.
 func (*CloseLost) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{17}
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{16}
 }
 
 type Redeliver struct {
@@ -1127,7 +1082,7 @@ type Redeliver struct {
 
 func (x *Redeliver) Reset() {
 	*x = Redeliver{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[18]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1139,7 +1094,7 @@ func (x *Redeliver) String() string {
 func (*Redeliver) ProtoMessage() {}
 
 func (x *Redeliver) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[18]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1152,7 +1107,7 @@ func (x *Redeliver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Redeliver.ProtoReflect.Descriptor instead.
 func (*Redeliver) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{18}
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Redeliver) GetReceiver() *ledger.Receiver {
@@ -1171,7 +1126,7 @@ type ExpireIds struct {
 
 func (x *ExpireIds) Reset() {
 	*x = ExpireIds{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[19]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1183,7 +1138,7 @@ func (x *ExpireIds) String() string {
 func (*ExpireIds) ProtoMessage() {}
 
 func (x *ExpireIds) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[19]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1196,7 +1151,7 @@ func (x *ExpireIds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireIds.ProtoReflect.Descriptor instead.
 func (*ExpireIds) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{19}
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ExpireIds) GetFrom() string {
@@ -1218,7 +1173,7 @@ type Search struct {
 
 func (x *Search) Reset() {
 	*x = Search{}
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[20]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1230,7 +1185,7 @@ func (x *Search) String() string {
 func (*Search) ProtoMessage() {}
 
 func (x *Search) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[20]
+	mi := &file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1243,7 +1198,7 @@ func (x *Search) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Search.ProtoReflect.Descriptor instead.
 func (*Search) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{20}
+	return file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Search) GetSinceMs() int64 {
@@ -1324,10 +1279,7 @@ const file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDesc = "" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\"5\n" +
 	"\x05Fates\x12,\n" +
-	"\x05fates\x18\x01 \x03(\x0e2\x16.rivven.ledger.v1.FateR\x05fates\"\"\n" +
-	"\n" +
-	"FindOldest\x12\x14\n" +
-	"\x05topic\x18\x01 \x01(\tR\x05topic\"\x17\n" +
+	"\x05fates\x18\x01 \x03(\x0e2\x16.rivven.ledger.v1.FateR\x05fates\"\x17\n" +
 	"\x05Began\x12\x0e\n" +
 	"\x02ms\x18\x01 \x01(\x03R\x02ms\"M\n" +
 	"\aDecided\x12\x16\n" +
@@ -1362,7 +1314,7 @@ func file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDescGZIP() []byt
 }
 
 var file_ringactor_topiclog_internal_ledgerkind_state_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_ringactor_topiclog_internal_ledgerkind_state_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_ringactor_topiclog_internal_ledgerkind_state_proto_goTypes = []any{
 	(Cause)(0),              // 0: rivven.ledgerkind.v1.Cause
 	(*State)(nil),           // 1: rivven.ledgerkind.v1.State
@@ -1378,33 +1330,32 @@ var file_ringactor_topiclog_internal_ledgerkind_state_proto_goTypes = []any{
 	(*ReportLost)(nil),      // 11: rivven.ledgerkind.v1.ReportLost
 	(*Sighting)(nil),        // 12: rivven.ledgerkind.v1.Sighting
 	(*Fates)(nil),           // 13: rivven.ledgerkind.v1.Fates
-	(*FindOldest)(nil),      // 14: rivven.ledgerkind.v1.FindOldest
-	(*Began)(nil),           // 15: rivven.ledgerkind.v1.Began
-	(*Decided)(nil),         // 16: rivven.ledgerkind.v1.Decided
-	(*Overdue)(nil),         // 17: rivven.ledgerkind.v1.Overdue
-	(*CloseLost)(nil),       // 18: rivven.ledgerkind.v1.CloseLost
-	(*Redeliver)(nil),       // 19: rivven.ledgerkind.v1.Redeliver
-	(*ExpireIds)(nil),       // 20: rivven.ledgerkind.v1.ExpireIds
-	(*Search)(nil),          // 21: rivven.ledgerkind.v1.Search
-	(*ledger.Producer)(nil), // 22: rivven.ledger.v1.Producer
-	(*ledger.Identity)(nil), // 23: rivven.ledger.v1.Identity
-	(ledger.Fate)(0),        // 24: rivven.ledger.v1.Fate
-	(*ledger.Receiver)(nil), // 25: rivven.ledger.v1.Receiver
+	(*Began)(nil),           // 14: rivven.ledgerkind.v1.Began
+	(*Decided)(nil),         // 15: rivven.ledgerkind.v1.Decided
+	(*Overdue)(nil),         // 16: rivven.ledgerkind.v1.Overdue
+	(*CloseLost)(nil),       // 17: rivven.ledgerkind.v1.CloseLost
+	(*Redeliver)(nil),       // 18: rivven.ledgerkind.v1.Redeliver
+	(*ExpireIds)(nil),       // 19: rivven.ledgerkind.v1.ExpireIds
+	(*Search)(nil),          // 20: rivven.ledgerkind.v1.Search
+	(*ledger.Producer)(nil), // 21: rivven.ledger.v1.Producer
+	(*ledger.Identity)(nil), // 22: rivven.ledger.v1.Identity
+	(ledger.Fate)(0),        // 23: rivven.ledger.v1.Fate
+	(*ledger.Receiver)(nil), // 24: rivven.ledger.v1.Receiver
 }
 var file_ringactor_topiclog_internal_ledgerkind_state_proto_depIdxs = []int32{
 	2,  // 0: rivven.ledgerkind.v1.State.eras:type_name -> rivven.ledgerkind.v1.Era
-	22, // 1: rivven.ledgerkind.v1.Account.producer:type_name -> rivven.ledger.v1.Producer
-	23, // 2: rivven.ledgerkind.v1.Account.previous:type_name -> rivven.ledger.v1.Identity
+	21, // 1: rivven.ledgerkind.v1.Account.producer:type_name -> rivven.ledger.v1.Producer
+	22, // 2: rivven.ledgerkind.v1.Account.previous:type_name -> rivven.ledger.v1.Identity
 	0,  // 3: rivven.ledgerkind.v1.Account.cause:type_name -> rivven.ledgerkind.v1.Cause
 	4,  // 4: rivven.ledgerkind.v1.Account.inits:type_name -> rivven.ledgerkind.v1.Tally
 	4,  // 5: rivven.ledgerkind.v1.Account.steps:type_name -> rivven.ledgerkind.v1.Tally
 	4,  // 6: rivven.ledgerkind.v1.Account.writes:type_name -> rivven.ledgerkind.v1.Tally
-	24, // 7: rivven.ledgerkind.v1.Verdict.fate:type_name -> rivven.ledger.v1.Fate
+	23, // 7: rivven.ledgerkind.v1.Verdict.fate:type_name -> rivven.ledger.v1.Fate
 	10, // 8: rivven.ledgerkind.v1.Blocks.blocks:type_name -> rivven.ledgerkind.v1.Block
 	12, // 9: rivven.ledgerkind.v1.ReportLost.sightings:type_name -> rivven.ledgerkind.v1.Sighting
-	24, // 10: rivven.ledgerkind.v1.Fates.fates:type_name -> rivven.ledger.v1.Fate
-	24, // 11: rivven.ledgerkind.v1.Decided.fate:type_name -> rivven.ledger.v1.Fate
-	25, // 12: rivven.ledgerkind.v1.Redeliver.receiver:type_name -> rivven.ledger.v1.Receiver
+	23, // 10: rivven.ledgerkind.v1.Fates.fates:type_name -> rivven.ledger.v1.Fate
+	23, // 11: rivven.ledgerkind.v1.Decided.fate:type_name -> rivven.ledger.v1.Fate
+	24, // 12: rivven.ledgerkind.v1.Redeliver.receiver:type_name -> rivven.ledger.v1.Receiver
 	13, // [13:13] is the sub-list for method output_type
 	13, // [13:13] is the sub-list for method input_type
 	13, // [13:13] is the sub-list for extension type_name
@@ -1423,7 +1374,7 @@ func file_ringactor_topiclog_internal_ledgerkind_state_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDesc), len(file_ringactor_topiclog_internal_ledgerkind_state_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   21,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -289,7 +289,7 @@ type Request struct {
 	SkipOlder  *SkipOlder `protobuf:"bytes,19,opt,name=skip_older,json=skipOlder,proto3" json:"skip_older,omitempty"`
 	// With trim: the epoch in which the cleaner has read its base back. A compacted log refuses any other trim.
 	CleanerEpoch uint64 `protobuf:"varint,20,opt,name=cleaner_epoch,json=cleanerEpoch,proto3" json:"cleaner_epoch,omitempty"`
-	// The bounds come with Undecided. A leader below feature level 13 answers with the bounds alone.
+	// The bounds come with Undecided.
 	WantsUndecided bool `protobuf:"varint,21,opt,name=wants_undecided,json=wantsUndecided,proto3" json:"wants_undecided,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache

@@ -5,7 +5,6 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/logsettings"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/segments"
@@ -67,7 +66,7 @@ func (ts *transactions) before(ctx actor.Context, end uint64) *logpb.Undecided {
 // nextJob saves the table, if that is due.
 func (ts *transactions) nextJob(actor.Context) *job {
 	r := ts.r
-	if ts.table == nil || !r.disk.isFiles || r.node.view.Table().Level < featurelevel.UndecidedTables {
+	if ts.table == nil || !r.disk.isFiles {
 		return nil
 	}
 	data, isDue := ts.table.Encode(r.disk.end.Offset, r.disk.Bytes)

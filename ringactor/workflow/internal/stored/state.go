@@ -78,7 +78,7 @@ type Lasting struct {
 	// Debts needs feature level 7. While the run is open, it may still list debts that the run has settled.
 	Debts []Debt
 
-	// UniqueChildren is set in all runs that have started at feature level 13. Their steps fail if the child exists
+	// UniqueChildren is set in all runs that have started at feature level 13 or later. Their steps fail if the child exists
 	// already. An older run may rely on getting that child's result instead, also after Continue.
 	UniqueChildren bool
 }

@@ -1316,13 +1316,11 @@ func (x *CheckCommit) GetWantsOrder() bool {
 	return false
 }
 
-// TransactionalOffsets is the value of an entry in the ledger, with one offset. Below feature level 13 it is a message with many.
+// TransactionalOffsets is the value of an entry in the ledger, with one offset. Format 1 of the ledger has messages with many.
 type TransactionalOffsets struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Topics []*TopicOffsets        `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
 	Owner  string                 `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"` // for a group that has none yet
-	// Makes each offset of a message count as much as an entry.
-	Padding []byte `protobuf:"bytes,3,opt,name=padding,proto3" json:"padding,omitempty"`
 	// In an entry: what the group has answered to its CheckCommit.
 	PlainCommits  uint64 `protobuf:"varint,4,opt,name=plain_commits,json=plainCommits,proto3" json:"plain_commits,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1371,13 +1369,6 @@ func (x *TransactionalOffsets) GetOwner() string {
 		return x.Owner
 	}
 	return ""
-}
-
-func (x *TransactionalOffsets) GetPadding() []byte {
-	if x != nil {
-		return x.Padding
-	}
-	return nil
 }
 
 func (x *TransactionalOffsets) GetPlainCommits() uint64 {
@@ -2610,12 +2601,11 @@ const file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"may_create\x18\x03 \x01(\bR\tmayCreate\x12\x14\n" +
 	"\x05owner\x18\x04 \x01(\tR\x05owner\x12\x1f\n" +
 	"\vwants_order\x18\x05 \x01(\bR\n" +
-	"wantsOrder\"\xa8\x01\n" +
+	"wantsOrder\"\x94\x01\n" +
 	"\x14TransactionalOffsets\x12;\n" +
 	"\x06topics\x18\x01 \x03(\v2#.rivven.kafkagroups.v1.TopicOffsetsR\x06topics\x12\x14\n" +
-	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x18\n" +
-	"\apadding\x18\x03 \x01(\fR\apadding\x12#\n" +
-	"\rplain_commits\x18\x04 \x01(\x04R\fplainCommits\"O\n" +
+	"\x05owner\x18\x02 \x01(\tR\x05owner\x12#\n" +
+	"\rplain_commits\x18\x04 \x01(\x04R\fplainCommitsJ\x04\b\x03\x10\x04\"O\n" +
 	"\vReadOffsets\x12\x16\n" +
 	"\x06topics\x18\x01 \x03(\tR\x06topics\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x14\n" +

@@ -32,7 +32,6 @@ func Resize(ctx context.Context, system *actor.ActorSystem, kind string, partiti
 	}
 }
 
-// resizeOnce needs no look at the feature level: no partition is resizable before all nodes know the command.
 func resizeOnce(ctx context.Context, system *actor.ActorSystem, kind string, partitions uint32) error {
 	meta := system.NewLocalPID(actors.NameMetadata)
 	query := consensus.NewQuery(&metadata.GetKind{Name: kind})

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/replication/replica"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/serving/turn"
@@ -65,7 +66,7 @@ func (k *Kind) Step(task *turn.Task) {
 }
 
 func (k *Kind) newBatch() *turn.Batch {
-	b := turn.NewBatch(&k.Partition, turn.Start{State: k.State, TimeMs: k.local.nowMs, Clock: &entry.Clock{ElapsedMs: k.local.nowMs, WallMs: k.local.nowMs}, Level: k.local.level})
+	b := turn.NewBatch(&k.Partition, turn.Start{State: k.State, TimeMs: k.local.nowMs, Clock: &entry.Clock{ElapsedMs: k.local.nowMs, WallMs: k.local.nowMs}, Level: featurelevel.Latest})
 	b.Entry.Id = k.State.Last + 1
 	b.Events.DropOldEvents()
 	return b

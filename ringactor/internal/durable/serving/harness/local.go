@@ -47,7 +47,6 @@ type Local struct {
 	nowMs     int64
 	startedMs int64
 	number    uint64 // of the last request
-	level     uint32 // the feature level
 	from      localCaller
 	random    *rand.PCG
 	// running is the attempt whose function is executing. If that calls the harness, no further attempt may start.
@@ -62,7 +61,7 @@ type Local struct {
 // NewLocal returns a Local whose kinds have no keys yet, and whose clock starts at now. It reads Group.Kind, Handler,
 // IDRetention and Settings of each partition.
 func NewLocal(now time.Time, kinds []turn.Partition) *Local {
-	l := &Local{kinds: map[string]*Kind{}, nowMs: now.UnixMilli(), startedMs: now.UnixMilli(), level: math.MaxUint32, windows: map[string]*limits.Window{}}
+	l := &Local{kinds: map[string]*Kind{}, nowMs: now.UnixMilli(), startedMs: now.UnixMilli(), windows: map[string]*limits.Window{}}
 	l.random = rand.NewPCG(1, 1)
 	shared := runner{l, rand.New(l.random)} //nolint:gosec // tests replay
 	ReportTo(l, boundary.Test{Fail: func(string) {}, Remark: func(string) {}})
@@ -96,9 +95,6 @@ func Stall(l *Local, d time.Duration) { l.nowMs += d.Milliseconds() }
 
 // KindNames returns the names of all kinds in alphabetical order.
 func KindNames(l *Local) []string { return slices.Sorted(maps.Keys(l.kinds)) }
-
-// SetLevel sets the feature level of the following turns, as if the cluster had older nodes.
-func SetLevel(l *Local, level uint32) { l.level = level }
 
 // Resume replaces the time and the states of kinds, as if the cluster had started again on stored data.
 func Resume(l *Local, now time.Time, states map[string]replica.State) {
