@@ -30,8 +30,12 @@ func (r *root) openAccess(actor.Context) (err error) {
 		return nil
 	}
 	if cfg.TokenFile != "" {
-		if r.tokens, err = access.OpenTokens(cfg.TokenFile, log); err != nil {
+		r.tokens, err = access.OpenTokens(cfg.TokenFile, log)
+		if access.IsUnreadable(err) {
 			return fmt.Errorf("admin.token_file: %w", err)
+		}
+		if err != nil {
+			r.tokens.LogFault(err)
 		}
 		if err := r.followIssuers(log); err != nil {
 			return err
@@ -99,6 +103,6 @@ func problemOf(outages []oauth.Outage) actors.Problem {
 	return actors.Problem{
 		Message:  fmt.Sprintf("the node can't get the keys of the issuer %s, so %s", first.Issuer, effect),
 		Private:  first.Err.Error(),
-		NextStep: "check the issuer and its URL in the token file; if it has a private CA, set admin.oauth_ca",
+		NextStep: "check the issuer and its lines in the token file; if it has a private CA, set admin.oauth_ca",
 	}
 }

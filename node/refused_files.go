@@ -3,14 +3,16 @@ package node
 import (
 	"errors"
 	"fmt"
+
+	"github.com/hupe1980/rivven-cluster/node/internal/access"
 )
 
 // refusedFiles describes each file that the node has refused to read again, or with which it wouldn't start. Anybody may
 // read the texts. The configuration isn't among the files, because only the program knows where it comes from.
 func (r *root) refusedFiles() (problems []string) {
 	state := r.node.state.Load()
-	if state.tokens.Fault() != nil { // the error may quote a token
-		problems = append(problems, "admin.token_file can't be used, so a revoked token may still work")
+	if access.IsUnreadable(state.tokens.Fault()) {
+		problems = append(problems, "admin.token_file can't be read, so its tokens end after a minute")
 	}
 	if err := r.certificateFault(); err != nil {
 		problems = append(problems, fmt.Sprintf("the files under tls can't be used: %v", err))
@@ -19,6 +21,18 @@ func (r *root) refusedFiles() (problems []string) {
 		problems = append(problems, fmt.Sprintf("kafka.tls_cert can't be used: %v", err))
 	}
 	return problems
+}
+
+// wrongTokens describes a token file with which the node would start, but which admits fewer than it is meant to.
+func (r *root) wrongTokens() string {
+	fault := r.node.state.Load().tokens.Fault() // it may quote a token
+	if wrong, ok := errors.AsType[access.WrongLines](fault); ok {
+		return "these lines of admin.token_file are wrong, and admit nobody: " + wrong.Numbers()
+	}
+	if errors.Is(fault, access.ErrNoTokens) {
+		return "admin.token_file has no token"
+	}
+	return ""
 }
 
 func (r *root) certificateFault() error {

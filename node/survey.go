@@ -36,6 +36,7 @@ func (r *root) spawnSurvey(ctx actor.Context) error {
 		Tokens:   func() uint64 { return n.state.Load().tokens.Fingerprint() },
 
 		RefusedFiles: r.refusedFiles,
+		WrongTokens:  r.wrongTokens,
 		Local: func() survey.Local {
 			f := n.state.Load()
 			return survey.Local{

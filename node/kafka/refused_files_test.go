@@ -47,10 +47,19 @@ func TestRefusedFilesAreReportedAndKeepTheirNodeRunning(t *testing.T) {
 	awaitSafety()
 
 	cfg := c.nodes[0].Config()
+	must(t, os.WriteFile(cfg.Admin.TokenFile, []byte("admin any any\n"+secret+" shop kafka:produce=orders\n"), 0o600))
+	c.until("the status names the wrong line", func() bool {
+		status, err := admin.Status(c.ctx)
+		return err == nil && slices.ContainsFunc(status.Diagnosis.Findings, func(f client.Finding) bool {
+			return f.Cause == "file_refused" && strings.Contains(f.Message, "admit nobody: 2") && !strings.Contains(f.Message, secret)
+		})
+	})
+	awaitSafety() // the node starts with such a file
+	must(t, os.WriteFile(cfg.Admin.TokenFile, []byte("admin any any\n"), 0o600))
+
 	withoutItsKey, _ := issue()
 	for _, change := range []struct{ path, content, named string }{
-		{cfg.Admin.TokenFile, "admin any any\n" + secret + " shop kafka:produce=orders\n", "admin.token_file"},
-		{cfg.Admin.TokenFile, "", "admin.token_file"},
+		{cfg.Admin.TokenFile, strings.Repeat("#", 2<<20), "admin.token_file"},
 		{cfg.Kafka.Cert, string(withoutItsKey), "kafka.tls_cert"},
 		{cfg.TLS.Cert, string(withoutItsKey), "tls.key"},
 		{cfg.TLS.CA, "no certificate", "tls.ca"},

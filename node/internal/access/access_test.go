@@ -56,20 +56,19 @@ func tokensFollowTheirFile(t *testing.T) {
 	expect(token, Principal{"grafana", ReadOnly})
 	expect(strings.Fields(line)[2], Principal{}) // the hash is not a token
 
-	write(t, file, "admin alice\n", 0o600)
+	write(t, file, "admin alice\n"+line, 0o600)
 	for range 3 {
-		expect("s3cret", Principal{"alice", Admin})
+		expect("s3cret", Principal{})
+		expect(token, Principal{"grafana", ReadOnly})
+		<-time.After(faultRetry)
 	}
-	if lines := logs.FilterMessageSnippet("refused").All(); len(lines) != 1 || !strings.Contains(lines[0].ContextMap()["error"].(string), "line 1: it has 2 words") {
+	lines := logs.FilterMessageSnippet("wrong lines").All()
+	if len(lines) != 1 || !strings.Contains(lines[0].ContextMap()["error"].(string), "line 1: it has 2 words") {
 		t.Errorf("logged %+v, want the fault once", lines)
 	}
 	if err := tokens.Reload(); err == nil {
 		t.Error("Reload does not report the fault")
 	}
-	if err := os.Remove(file); err != nil {
-		t.Fatal(err)
-	}
-	expect("s3cret", Principal{"alice", Admin})
 }
 
 func TestFaultyTokenFilesAreRefused(t *testing.T) {
@@ -79,8 +78,8 @@ func TestFaultyTokenFilesAreRefused(t *testing.T) {
 		"# none\n":                          "there is no token in it",
 		"admin a x\nroot b y\n":             `line 2: role "root" is none of admin, read-only, caller:KIND and keys:PREFIX`,
 		"admin a/b x":                       `name "a/b"`,
-		"admin a sha256:00":                 "the hash of a is not 64 hexadecimal digits",
-		line + "\n" + line + "\n":           "line 2: a and a have the same token",
+		"admin a sha256:00":                 "its hash is not 64 hexadecimal digits",
+		line + "\n" + line + "\n":           "line 2: line 1 has the same token",
 		strings.Repeat("x", 5000):           "has 5000 bytes",
 		strings.Repeat("#\n", maxFileBytes): "more than 1048576 bytes",
 	} {

@@ -1,16 +1,15 @@
 package access
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/text/keyfile"
 	"github.com/hupe1980/rivven-cluster/node/internal/access/certsubject"
@@ -21,21 +20,20 @@ import (
 type caFiles map[string]caFile
 
 type caFile struct {
-	info os.FileInfo // nil if the file didn't exist
-	cas  []*x509.Certificate
+	info  os.FileInfo // nil if the file didn't exist
+	cas   []*x509.Certificate
+	fault error
 }
 
 // read returns the CAs in a file. A relative path begins in dir.
 func (opened caFiles) read(dir, path string) ([]*x509.Certificate, error) {
-	if !filepath.IsAbs(path) {
-		path = filepath.Join(dir, path)
-	}
+	path = pathIn(dir, path)
 	if file, isRead := opened[path]; isRead {
-		return file.cas, nil
+		return file.cas, file.fault
 	}
 	info, _ := os.Stat(path) // before reading, so that a change meanwhile is noticed
 	cas, err := ReadCAs(path)
-	opened[path] = caFile{info, cas}
+	opened[path] = caFile{info, cas, err}
 	return cas, err
 }
 
@@ -89,7 +87,7 @@ func (t *Tokens) AskForCertificates(server *tls.Config) {
 	}
 	plain := server.Clone()
 	server.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
-		cas := t.clientCAs()
+		cas := t.awaitRewrite(ByCertificate).clientCAs // a failed handshake is final for some clients
 		if cas == nil {
 			return nil, nil
 		}
@@ -102,40 +100,27 @@ func (t *Tokens) AskForCertificates(server *tls.Config) {
 	}
 }
 
-// clientCAs waits like [Tokens.Lookup] while the file may be half written, because a failed handshake is final for
-// some clients.
-func (t *Tokens) clientCAs() *x509.CertPool {
-	for waited := time.Duration(0); ; waited += rewritePoll {
-		t.mu.Lock()
-		t.refresh()
-		cas := t.table.clientCAs
-		mayReturn := t.removed.timeLeftFor(ByCertificate) > 0
-		t.mu.Unlock()
-		if !mayReturn || waited >= rewriteTime {
-			return cas
-		}
-		time.Sleep(rewritePoll)
-	}
-}
-
 // Certificate finds the line for the chains that a handshake has verified. If several lines match, the one with the CA
-// that is nearest to the client counts. If none does, the proof has only the subject.
+// that is nearest to the client counts. With one CA, the order is that of [certsubject.Names]. If none matches,
+// the proof has only the subject.
 func (t *Tokens) Certificate(chains [][]*x509.Certificate) (_ Principal, _ Proof, hasLine bool) {
 	byLength := func(a, b []*x509.Certificate) int { return len(a) - len(b) }
 	byExpiry := func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }
-	var subject string
+	var unknown Proof
 	for _, chain := range slices.SortedStableFunc(slices.Values(chains), byLength) {
-		subject = certsubject.Of(chain[0])
-		p := Proof{
-			key:     certificateKey(chain[len(chain)-1], subject),
-			Subject: subject,
-			Expires: slices.MinFunc(chain, byExpiry).NotAfter,
-		}
-		if principal, hasLine := t.Lookup(p); hasLine {
-			return principal, p, true
+		for _, name := range certsubject.Names(chain[0]) {
+			p := Proof{
+				key:     certificateKey(chain[len(chain)-1], name),
+				Subject: name,
+				Expires: slices.MinFunc(chain, byExpiry).NotAfter,
+			}
+			if principal, hasLine := t.Lookup(p); hasLine {
+				return principal, p, true
+			}
+			unknown.Subject = cmp.Or(unknown.Subject, name)
 		}
 	}
-	return Principal{}, Proof{Subject: subject}, false
+	return Principal{}, unknown, false
 }
 
 // CertificateRefusal returns the reason if a handshake has failed because of the client's certificate, or else nil.

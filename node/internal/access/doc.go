@@ -27,5 +27,6 @@
 //
 // [NewToken] makes a token and the hash of it. A hash needs no protection, because a random token can't be found from it. A file with tokens
 // in plain text must not be readable by all users. A line that has only a token is one of the principal "admin" with the role admin.
-// If that word looks like a heading, such as "[monitoring]", the file is refused.
+// If that word looks like a heading, such as "[monitoring]", the line is wrong. A wrong line admits nobody, and the
+// others still count.
 package access

@@ -2,7 +2,6 @@ package access
 
 import (
 	"errors"
-	"fmt"
 	"strings"
 	"unicode"
 
@@ -36,27 +35,32 @@ var (
 	title = lazyregexp.New(`^\pL[\pL._-]{0,14}$`)
 )
 
-// splitLines refuses lines that would become a token by accident. Its errors contain no token.
-func splitLines(text string) ([]tokenLine, error) {
-	if strings.Contains(text, "\x00") {
-		return nil, errors.New("it has zero bytes, so it is no text: save it as UTF-8")
-	}
-	var lines []tokenLine
+// splitLines returns the lines that describe issuers apart from all others.
+func splitLines(text string) (lines, issuers []tokenLine) {
 	for i, line := range strings.Split(text, "\n") {
-		if words := wordsOf(line); len(words) > 0 {
+		switch words := wordsOf(line); {
+		case len(words) == 0:
+		case strings.EqualFold(words[0], issuerWord):
+			issuers = append(issuers, tokenLine{i + 1, line, words})
+		default:
 			lines = append(lines, tokenLine{i + 1, line, words})
 		}
 	}
-	for _, line := range lines {
-		token := line.words[len(line.words)-1]
-		if strings.ContainsFunc(token, func(r rune) bool { return !unicode.IsPrint(r) }) {
-			return nil, fmt.Errorf("line %d: it has an invisible character: type it again", line.number)
-		}
-		if len(line.words) == 1 && (structure().MatchString(token) || len(lines) > 1 && title().MatchString(token)) {
-			return nil, fmt.Errorf(`line %d: its only word doesn't look like a token: begin a comment with "#", or write "ROLE NAME TOKEN"`, line.number)
-		}
+	return lines, issuers
+}
+
+// check refuses a line that would become a token by accident. Its errors contain no token.
+func (l tokenLine) check(isOnlyLine bool) error {
+	token := l.words[len(l.words)-1]
+	switch {
+	case strings.Contains(l.text, "\x00"):
+		return errors.New("it has zero bytes, so it is no text: save the file as UTF-8")
+	case strings.ContainsFunc(token, func(r rune) bool { return !unicode.IsPrint(r) }):
+		return errors.New("it has an invisible character: type it again")
+	case len(l.words) == 1 && (structure().MatchString(token) || !isOnlyLine && title().MatchString(token)):
+		return errors.New(`its only word doesn't look like a token: begin a comment with "#", or write "ROLE NAME TOKEN"`)
 	}
-	return lines, nil
+	return nil
 }
 
 // wordsOf returns the words before a comment. Within a token in plain text, "#" starts none.

@@ -79,24 +79,37 @@ func (t *Tokens) Bearer(ctx context.Context, text string) (Proof, error) {
 	if err != nil {
 		return Proof{}, err
 	}
-	p := Proof{key: subjectKey(ByOAuth, token.Issuer, token.Subject), Subject: token.Subject, Expires: token.Expires}
-	_, hasLine := t.Lookup(p) // it comes first, because it waits while the file is rewritten
-	t.mu.Lock()
-	verifier := t.verifier
-	t.mu.Unlock()
-	if verifier == nil || !verifier.Follows(token.Issuer) {
+	issuer, verifier := t.awaitIssuer(token.Issuer)
+	if verifier == nil {
 		return Proof{}, ErrForeignIssuer
 	}
+	subject := token.Subject(issuer)
+	p := Proof{key: oauthKey(issuer.URL, issuer.Claim, subject), Subject: subject, Expires: token.Expires}
+	_, hasLine := t.Lookup(p)
 	if err := verifier.Verify(ctx, token); err != nil {
 		return Proof{}, err
 	}
 	if !hasLine {
-		return Proof{Subject: token.Subject}, ErrNoLine
+		return Proof{Subject: subject}, ErrNoLine
 	}
 	if latest := time.Now().Add(maxBearerLifetime); p.Expires.After(latest) {
 		p.Expires = latest
 	}
 	return p, nil
+}
+
+// awaitIssuer returns a nil verifier unless an issuer is followed. It waits like [Tokens.Lookup] while the file may be
+// half written, because the issuer's options may still change.
+func (t *Tokens) awaitIssuer(url string) (oauth.Issuer, *oauth.Verifier) {
+	t.awaitRewrite(ByOAuth)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.verifier != nil {
+		if issuer, isFollowed := t.verifier.Followed(url); isFollowed {
+			return issuer, t.verifier
+		}
+	}
+	return oauth.Issuer{}, nil
 }
 
 // refusalInterval is the least time between two lines of the log with the same reason.

@@ -13,9 +13,6 @@ const (
 // nor refused.
 type removals struct {
 	deadlines map[key]time.Time
-	// last is the file's content before it was last emptied, and lastDeadline ends the wait for it.
-	last         *table
-	lastDeadline time.Time
 }
 
 // note records a change of the file.
@@ -33,10 +30,6 @@ func (r *removals) note(before, after *table) {
 		delete(deadlines, k)
 	}
 	r.deadlines = deadlines
-	if len(before.byKey) > 0 && len(after.byKey) == 0 {
-		r.last = before
-		r.lastDeadline = now.Add(rewriteTime)
-	}
 }
 
 func (r *removals) timeLeft(k key) time.Duration {
@@ -57,11 +50,17 @@ func (r *removals) timeLeftFor(method Method) (left time.Duration) {
 	return left
 }
 
-// justEmptied returns the previous tokens of a file that was emptied within the last rewriteTime. They remain valid
-// if its new content is faulty.
-func (r *removals) justEmptied() *table {
-	if !time.Now().Before(r.lastDeadline) {
-		return &table{}
+// awaitRewrite returns the valid lines once none with a method may still come back.
+func (t *Tokens) awaitRewrite(method Method) *table {
+	for waited := time.Duration(0); ; waited += rewritePoll {
+		t.mu.Lock()
+		t.refresh()
+		valid := t.table
+		mayReturn := t.removed.timeLeftFor(method) > 0
+		t.mu.Unlock()
+		if !mayReturn || waited >= rewriteTime {
+			return valid
+		}
+		time.Sleep(rewritePoll)
 	}
-	return r.last
 }

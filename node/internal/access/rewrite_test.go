@@ -21,7 +21,7 @@ func TestARequestWhileTheFileIsRewritten(t *testing.T) {
 		"one line":              {ann, ann + bob, 0, Admin},
 		"half a token":          {ann + "admin bob b-s", ann + bob, 0, Admin},
 		"another role":          {"", "read-only bob b-secret\n", 0, ReadOnly},
-		"a faulty file":         {"", "admin ann\n", 0, Admin},
+		"a faulty file":         {"", "admin ann\n" + bob, 0, Admin},
 		"revoked":               {"", ann, 0, ""},
 		"all revoked":           {"", "", 0, ""},
 		"revoked, then faulty":  {ann, "admin ann\n", 0, ""},

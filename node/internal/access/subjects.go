@@ -10,7 +10,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/text/lazyregexp"
 	"github.com/hupe1980/rivven-cluster/node/internal/access/certsubject"
-	"github.com/hupe1980/rivven-cluster/node/internal/access/oauth"
 )
 
 // A Method is how a client proves who it is. Its value is the third word of a line, and so a part of the file's format.
@@ -37,7 +36,7 @@ type Subject struct {
 	Method Method
 	// Authority is the file with the certificates of a CA, or the URL of an issuer.
 	Authority string
-	// Name is the whole subject of a certificate, or a token's claim "sub".
+	// Name is one of [certsubject.Names], or the claim that identifies the clients of the issuer.
 	Name string
 }
 
@@ -77,14 +76,14 @@ func (s Subject) checked() (_ Subject, err error) {
 	case hasStrayQuote(s.Authority), s.Method == ByOAuth && hasStrayQuote(s.Name):
 		return s, errors.New(`the subject or its authority has a stray quote: use only a pair of " around it`)
 	case s.Method == ByCertificate:
-		s.Name, err = certsubject.Parse(s.Name)
+		s.Name, err = certsubject.ParseName(s.Name)
 		return s, err
 	case s.Name != strings.TrimSpace(s.Name):
 		return s, errors.New("the subject begins or ends with a space")
 	case strings.HasSuffix(s.Name, wildcard):
 		return s, errors.New(`a subject is matched whole, so it can't end in "*": give each its own line`)
 	}
-	return s, oauth.CheckIssuer(s.Authority)
+	return s, nil
 }
 
 func hasStrayQuote(word string) bool {
@@ -99,7 +98,7 @@ var (
 		`^SPACE*WORDSPACE+WORDSPACE+(WORD)SPACE+("[^"]*"|WORD)SPACE+("[^"]*"|WORD)(SPACE+#.*)?SPACE*$`))
 
 	// strandedSubject matches what would be left of a subject's line with too few words, and would then be a password.
-	strandedSubject = lazyregexp.New(`(?i)^\W{0,3}((cert|oauth)([:=].*)?$|(CN|OU|O|C|DC|UID)=[^=]|https?://)`)
+	strandedSubject = lazyregexp.New(`(?i)^\W{0,3}((cert|oauth)([:=].*)?$|(CN|OU|O|C|DC|UID)=[^=]|(URI|DNS):|(https?|spiffe)://)`)
 )
 
 // parseSubject takes a whole line.

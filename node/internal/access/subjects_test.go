@@ -113,8 +113,8 @@ func TestAFileOfCAsIsFollowed(t *testing.T) {
 			t.Error("nodes with different CAs look alike")
 		}
 		setCAs()
-		if _, ok := tokens.Lookup(open); !ok || tokens.Fault() == nil {
-			t.Error("an empty file of CAs isn't refused, or has revoked a client")
+		if _, ok := tokens.Lookup(open); ok || tokens.Fault() == nil {
+			t.Error("an empty file of CAs isn't reported, or still admits a client")
 		}
 		setCAs(next)
 		if _, ok := tokens.Lookup(open); ok || tokens.Fault() != nil {
@@ -231,6 +231,9 @@ func TestFaultyLinesWithSubjectsAreRefused(t *testing.T) {
 		`admin a cert ca.pem "CN=shop`:                    "with double quotes around",
 		"admin a cert ca.pem CN=shop,OU=Team #2":          "show where the comment begins",
 		"admin a cert ca.pem shop":                        `has no "="`,
+		"admin a cert ca.pem spiffe://a/b":                `put "URI:" before`,
+		"admin a cert ca.pem DNS:*.acme.test":             "without wildcards",
+		"admin a URI:spiffe://a/b":                        "could send as a password",
 		"admin a cert missing.pem CN=shop":                "line 1: read the CA",
 		"admin a oauth http://issuer.invalid anna":        "needs https",
 		"admin a oauth issuer.invalid anna":               "no URL",
@@ -239,7 +242,7 @@ func TestFaultyLinesWithSubjectsAreRefused(t *testing.T) {
 		"admin a oauth https://issuer.invalid team-*":     "matched whole",
 		`admin a oauth https://issuer.invalid ""`:         "is empty",
 		"admin a oauth https://issuer.invalid\u200b anna": "invisible",
-		anna + anna:                           "line 2: anna and anna have the same subject",
+		anna + anna:                           "line 2: line 1 has the same subject",
 		certificateLine("a", ca.KeyFile, "a"): `contains "PRIVATE KEY"`,
 		certificateLine("a", ca.Issue("a", time.Hour).File, "a"): "which is no CA",
 	} {

@@ -1,9 +1,11 @@
 package access
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"crypto/x509"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -14,6 +16,7 @@ import (
 	"strings"
 
 	"github.com/hupe1980/rivven-cluster/internal/text/textfile"
+	"github.com/hupe1980/rivven-cluster/node/internal/access/oauth"
 )
 
 // entry is one line of a token file. It has either the hash of a secret, or a subject.
@@ -22,14 +25,22 @@ type entry struct {
 	principal Principal
 	hash      [sha256.Size]byte
 	subject   Subject
+	// isPlain means that the secret stands in the file, and isLone that nothing else stands in its line.
+	isPlain, isLone bool
+
+	// resolve sets the rest. A certificate's line has a key for each CA in its file.
+	keys   []key
+	cas    []*x509.Certificate
+	issuer oauth.Issuer
 }
 
-// table is the content of a token file. It never changes.
+// table has the lines of a token file that count. It never changes.
 type table struct {
-	principals []Principal // one for each line
-	// byKey has a certificate's line once for each CA in its file.
-	byKey   map[key]Principal
-	issuers []string
+	entries     []entry
+	byKey       map[key]Principal
+	issuerLines issuerLines
+	// issuers are those that the entries name.
+	issuers []oauth.Issuer
 	// clientCAs is nil if no line names a certificate.
 	clientCAs *x509.CertPool
 }
@@ -54,128 +65,163 @@ func readFile(path string) ([]byte, fs.FileMode, error) {
 	return b, info.Mode(), nil
 }
 
-// readTable adds each file of CAs that it opens to opened.
+// readTable returns the lines that count, even with an error. A wrong line admits nobody, and has no effect on the
+// others, or a typo would cancel a revocation. There are two exceptions, where the intention is in doubt:
+//
+//   - Two lines with the same credential both admit nobody, even if one is wrong anyway. It may be meant to narrow
+//     the other's role.
+//   - In a file with any fault, lone words admit nobody. An editor that wraps "read-only bob TOKEN" before its last
+//     word would otherwise make bob an admin.
+//
+// It adds each file of CAs that it opens to opened.
 func readTable(path string, text []byte, mode fs.FileMode, opened caFiles) (*table, error) {
-	entries, plain, err := parseTokens(text)
-	if err != nil {
-		return nil, fmt.Errorf("token file %s: %w", path, err)
-	}
-	if plain && readableByAll(mode) {
-		return nil, fmt.Errorf("token file %s has a token in plain text and is readable by all users of this machine: "+
-			`run "chmod o= %s", or store the hashes that "rivven-node access create" prints`, path, path)
-	}
-	t := &table{byKey: map[key]Principal{}}
-	for _, e := range entries {
-		if err := t.add(e, filepath.Dir(path), opened); err != nil {
-			return nil, fmt.Errorf("token file %s: line %d: %w", path, e.line, err)
+	dir, wrong := filepath.Dir(path), WrongLines{}
+	lines, ofIssuers := splitLines(textfile.Lines(text))
+	t := &table{byKey: map[key]Principal{}, issuerLines: readIssuers(ofIssuers, dir, wrong)}
+	entries := parseEntries(lines, wrong)
+	for i := range entries {
+		e := &entries[i]
+		if err := e.resolve(dir, opened, t.issuerLines); err != nil {
+			wrong.note(e.line, err)
 		}
+		if e.isPlain && readableByAll(mode) {
+			wrong.note(e.line, fmt.Errorf("it has a token in plain text, and the file is readable by all users of this "+
+				`machine: run "chmod o= %s", or store the hashes that "rivven-node access create" prints`, path))
+		}
+	}
+	noteDuplicates(entries, wrong)
+	for _, e := range entries {
+		if e.isLone && len(wrong) > 0 {
+			wrong.note(e.line, errors.New(`it may be half of a wrong line: write "admin NAME TOKEN" if it is a token`))
+		}
+		if wrong[e.line] == nil {
+			t.add(e)
+		}
+	}
+	switch {
+	case len(wrong) > 0:
+		return t, fmt.Errorf("token file %s: %w", path, wrong)
+	case len(t.entries) == 0:
+		return t, fmt.Errorf("token file %s: %w", path, ErrNoTokens)
 	}
 	return t, nil
 }
 
-// add takes the folder in which a relative path of a CA begins.
-func (t *table) add(e entry, dir string, opened caFiles) error {
-	var keys []key
-	what := "subject"
+// resolve takes the folder in which a relative path of a CA begins.
+func (e *entry) resolve(dir string, opened caFiles, issuers issuerLines) (err error) {
 	switch s := e.subject; s.Method {
 	case bySecret:
-		what = "token"
-		keys = append(keys, key{bySecret, e.hash})
+		e.keys = []key{{bySecret, e.hash}}
 	case ByOAuth:
-		keys = append(keys, subjectKey(ByOAuth, s.Authority, s.Name))
-		if !slices.Contains(t.issuers, s.Authority) {
-			t.issuers = append(t.issuers, s.Authority)
-		}
+		e.issuer, err = issuers.find(s.Authority)
+		e.keys = []key{oauthKey(s.Authority, e.issuer.Claim, s.Name)}
 	case ByCertificate:
-		cas, err := opened.read(dir, s.Authority)
-		if err != nil {
-			return err
+		e.cas, err = opened.read(dir, s.Authority)
+		for _, ca := range e.cas {
+			e.keys = append(e.keys, certificateKey(ca, s.Name))
 		}
+	}
+	return err
+}
+
+func noteDuplicates(entries []entry, wrong WrongLines) {
+	first := map[key]entry{}
+	for _, e := range entries {
+		what := "subject"
+		if e.subject.Method == bySecret {
+			what = "token"
+		}
+		for _, k := range e.keys {
+			other, isTaken := first[k]
+			switch {
+			case !isTaken:
+				first[k] = e
+			case other.line != e.line:
+				wrong.note(other.line, fmt.Errorf("line %d has the same %s: give each their own", e.line, what))
+				wrong.note(e.line, fmt.Errorf("line %d has the same %s: give each their own", other.line, what))
+			}
+		}
+	}
+}
+
+func (t *table) add(e entry) {
+	t.entries = append(t.entries, e)
+	for _, k := range e.keys {
+		t.byKey[k] = e.principal
+	}
+	if e.subject.Method == ByOAuth && !slices.Contains(t.issuers, e.issuer) {
+		t.issuers = append(t.issuers, e.issuer)
+	}
+	for _, ca := range e.cas {
 		if t.clientCAs == nil {
 			t.clientCAs = x509.NewCertPool()
 		}
-		for _, ca := range cas {
-			t.clientCAs.AddCert(ca)
-			keys = append(keys, certificateKey(ca, s.Name))
-		}
+		t.clientCAs.AddCert(ca)
 	}
-	for _, k := range keys {
-		if other, isTaken := t.byKey[k]; isTaken {
-			return fmt.Errorf("%s and %s have the same %s: give each their own", other.Name, e.principal.Name, what)
-		}
-	}
-	for _, k := range keys {
-		t.byKey[k] = e.principal
-	}
-	t.principals = append(t.principals, e.principal)
-	return nil
 }
 
 // readableByAll is always false on Windows, where the mode says nothing about access.
 func readableByAll(mode fs.FileMode) bool { return mode.Perm()&0o007 != 0 && runtime.GOOS != "windows" }
 
-// parseTokens also reports whether a token is in plain text.
-func parseTokens(b []byte) (entries []entry, plain bool, err error) {
-	lines, err := splitLines(textfile.Lines(b))
-	if err != nil {
-		return nil, false, err
-	}
-	for _, line := range lines {
-		number := line.number
-		e, isPlain, err := parseEntry(line)
-		if err != nil {
-			return nil, false, fmt.Errorf("line %d: %w", number, err)
+// parseEntries also returns an entry for a wrong line whose credential can be read, so that duplicates are found.
+func parseEntries(lines []tokenLine, wrong WrongLines) (entries []entry) {
+	for i, line := range lines {
+		e, badCredential := parseCredential(line)
+		e.line = line.number
+		principal, badPrincipal := parsePrincipal(line)
+		e.principal = principal
+		if err := cmp.Or(line.check(len(lines) == 1), badPrincipal, badCredential); err != nil {
+			wrong.note(line.number, err)
 		}
-		e.line = number
-		if len(entries) == maxTokens {
-			return nil, false, fmt.Errorf("line %d: there are more than %d tokens", number, maxTokens)
+		if i >= maxTokens {
+			wrong.note(line.number, fmt.Errorf("there are more than %d tokens", maxTokens))
 		}
-		entries, plain = append(entries, e), plain || isPlain
+		if badCredential == nil {
+			entries = append(entries, e)
+		}
 	}
-	if len(entries) == 0 {
-		return nil, false, errNoTokens
-	}
-	return entries, plain, nil
+	return entries
 }
 
-func parseEntry(line tokenLine) (e entry, plain bool, err error) {
-	fields := line.words
-	switch {
-	case len(fields) == 1:
-		fields = []string{string(Admin), "admin", fields[0]}
-	case len(fields) != 3 && !line.namesSubject():
-		return entry{}, false, fmt.Errorf(`it has %d words, want "ROLE NAME TOKEN", %s or %s, `+
-			"where a role has no spaces, as in %s", len(fields), certificateForm, oauthForm, kafkaRoleExample)
+func parsePrincipal(line tokenLine) (Principal, error) {
+	switch words := len(line.words); {
+	case words == 1:
+		return Principal{Name: "admin", Role: Admin}, nil
+	case words != 3 && !line.namesSubject():
+		return Principal{}, fmt.Errorf(`it has %d words, want "ROLE NAME TOKEN", %s or %s, `+
+			"where a role has no spaces, as in %s", words, certificateForm, oauthForm, kafkaRoleExample)
 	}
-	e.principal = Principal{Name: fields[1], Role: Role(fields[0])}
-	if err := e.principal.Role.check(); err != nil {
-		return entry{}, false, err
-	}
-	if err := CheckName(e.principal.Name); err != nil {
-		return entry{}, false, err
-	}
+	p := Principal{Name: line.words[1], Role: Role(line.words[0])}
+	return p, cmp.Or(p.Role.check(), CheckName(p.Name))
+}
+
+func parseCredential(line tokenLine) (e entry, err error) {
 	if line.namesSubject() {
 		e.subject, err = parseSubject(line.text)
-		return e, false, err
+		return e, err
 	}
-	token := fields[2]
+	token := line.words[len(line.words)-1]
+	e.isLone = len(line.words) == 1
 	if strandedSubject().MatchString(token) {
-		return entry{}, false, fmt.Errorf("its token looks like a part of a subject, which anybody could send as a "+
+		return e, fmt.Errorf("its token looks like a part of a subject, which anybody could send as a "+
 			"password: write %s or %s", certificateForm, oauthForm)
 	}
 	if len(token) > maxTokenBytes {
-		return entry{}, false, fmt.Errorf("the token of %s has %d bytes, at most %d are allowed",
-			e.principal.Name, len(token), maxTokenBytes)
+		return e, fmt.Errorf("its token has %d bytes, at most %d are allowed", len(token), maxTokenBytes)
 	}
-	text, hashed := strings.CutPrefix(token, hashPrefix)
-	if !hashed {
-		e.hash = sha256.Sum256([]byte(token))
-		return e, true, nil
+	if strings.HasPrefix(token, hashPrefix) {
+		e.hash, err = parseHash(token)
+		return e, err
 	}
-	hash, err := hex.DecodeString(text)
-	if err != nil || copy(e.hash[:], hash) != sha256.Size || len(hash) != sha256.Size {
-		return entry{}, false, fmt.Errorf("the hash of %s is not %d hexadecimal digits",
-			e.principal.Name, 2*sha256.Size)
+	e.hash = sha256.Sum256([]byte(token))
+	e.isPlain = true
+	return e, nil
+}
+
+func parseHash(text string) ([sha256.Size]byte, error) {
+	hash, err := hex.DecodeString(strings.TrimPrefix(text, hashPrefix))
+	if err != nil || len(hash) != sha256.Size {
+		return [sha256.Size]byte{}, fmt.Errorf("its hash is not %d hexadecimal digits", 2*sha256.Size)
 	}
-	return e, false, nil
+	return [sha256.Size]byte(hash), nil
 }

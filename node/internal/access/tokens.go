@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"sync"
 	"time"
 
@@ -34,7 +33,12 @@ const (
 
 const hashPrefix = "sha256:"
 
-var errNoTokens = errors.New(`there is no token in it: "rivven-node access create" makes one`)
+// unreadableTime is how long the last content of a file counts once the node can't read it. It bridges a remount or a
+// shortage of descriptors, and bounds the delay of a revocation in such a file.
+const unreadableTime = time.Minute
+
+// ErrNoTokens is the fault of a file that has no wrong line, and no other either.
+var ErrNoTokens = errors.New(`there is no token in it: "rivven-node access create" makes one`)
 
 var namePattern = lazyregexp.New(`^[A-Za-z0-9._@-]{1,64}$`)
 
@@ -66,6 +70,9 @@ type Tokens struct {
 	read    os.FileInfo // of the file when it was last read, nil if it did not exist or shrank meanwhile
 	removed removals
 	fault   error // of the last reading
+	readAt  time.Time
+	// unreadableSince is zero if the last reading has got the file's content.
+	unreadableSince time.Time
 	// caFiles has the files that the last reading has opened, even if it failed. They were last looked at at casSeenAt.
 	caFiles   caFiles
 	casSeenAt time.Time
@@ -73,24 +80,28 @@ type Tokens struct {
 	verifier *oauth.Verifier
 }
 
-// OpenTokens reads a token file. The error contains the line of the first fault. Later changes of the file take effect with the next
-// request. If the changed file is faulty, the log says so, and the tokens that were read before remain valid.
-// A file without tokens is an error too, but it revokes them all.
+// OpenTokens reads a token file, whose later changes take effect with the next request. The result can be used even
+// with an error, which is that of [Tokens.Fault].
 func OpenTokens(path string, log *zap.Logger) (*Tokens, error) {
 	t := &Tokens{path: path, log: log, table: &table{}}
 	return t, t.Reload()
 }
 
-// Reload reads the file even if it seems unchanged. After an error, the tokens that were read
-// before remain valid, unless the file has no tokens.
+// IsUnreadable reports whether a fault means that the file's content is unknown. A node doesn't start with such a file.
+func IsUnreadable(fault error) bool {
+	_, hasWrongLines := errors.AsType[WrongLines](fault)
+	return fault != nil && !hasWrongLines && !errors.Is(fault, ErrNoTokens)
+}
+
+// Reload reads the file even if it seems unchanged.
 func (t *Tokens) Reload() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.load()
 }
 
-// Fault returns the reason why the file's present content is refused, or nil. A node doesn't start with such a file.
-// The error may quote a word of the file. t may be nil.
+// Fault returns nil, [WrongLines], [ErrNoTokens], or the reason why the file can't be read. The error may quote a word
+// of the file. t may be nil.
 func (t *Tokens) Fault() error {
 	if t == nil {
 		return nil
@@ -104,32 +115,33 @@ func (t *Tokens) Fault() error {
 func (t *Tokens) load() (err error) {
 	defer func() { t.fault = err }()
 	t.read, _ = os.Stat(t.path) // before reading, so that a change meanwhile is noticed
+	t.readAt = time.Now()
 	t.caFiles = caFiles{}
 	text, mode, err := readFile(t.path)
 	if err != nil {
+		if t.unreadableSince.IsZero() {
+			t.unreadableSince = t.readAt
+		}
+		if t.readAt.Sub(t.unreadableSince) >= unreadableTime {
+			t.replace(&table{issuerLines: t.table.issuerLines})
+		}
 		return err
 	}
+	t.unreadableSince = time.Time{}
 	if t.read != nil && int64(len(text)) < t.read.Size() {
 		t.read = nil // times are coarse, so the finished file may look like the previous one
 	}
 	next, err := readTable(t.path, text, mode, t.caFiles)
-	switch {
-	case err == nil:
-		t.replace(next)
-	case errors.Is(err, errNoTokens):
-		t.replace(&table{})
-	case len(t.table.principals) == 0:
-		t.table = t.removed.justEmptied()
-	}
-	if t.verifier != nil {
-		t.verifier.Follow(t.table.issuers)
-	}
+	t.replace(next)
 	return err
 }
 
 func (t *Tokens) replace(next *table) {
 	t.removed.note(t.table, next)
 	t.table = next
+	if t.verifier != nil {
+		t.verifier.Follow(next.issuers)
+	}
 }
 
 // Authenticate returns the principal who was given a secret token.
@@ -149,9 +161,12 @@ func (t *Tokens) Lookup(p Proof) (Principal, bool) {
 }
 
 // Principals returns one principal for each line, in the order of the file.
-func (t *Tokens) Principals() []Principal {
+func (t *Tokens) Principals() (principals []Principal) {
 	table, _ := t.current(key{})
-	return slices.Clone(table.principals)
+	for _, e := range table.entries {
+		principals = append(principals, e.principal)
+	}
+	return principals
 }
 
 // Fingerprint is equal for two files that give the same tokens and subjects the same names and roles, whatever their
@@ -165,6 +180,10 @@ func (t *Tokens) Fingerprint() (sum uint64) {
 		hash := sha256.Sum256(fmt.Appendf(nil, "%s%x %q %q", k.method, k.hash, p.Name, p.Role))
 		sum += binary.BigEndian.Uint64(hash[:])
 	}
+	for url, i := range table.issuerLines {
+		hash := sha256.Sum256(fmt.Appendf(nil, "%q %q %t %t", url, i.Claim, i.AllowsNoAudience, i.AllowsHTTP))
+		sum += binary.BigEndian.Uint64(hash[:])
+	}
 	return sum | 1
 }
 
@@ -176,22 +195,38 @@ func (t *Tokens) current(k key) (*table, time.Duration) {
 	return t.table, t.removed.timeLeft(k)
 }
 
+// faultRetry is the time between two readings of a faulty file. Some faults, such as a shortage of descriptors or a
+// wrong owner, end without a visible change.
+const faultRetry = time.Second
+
 // refresh reads the file again if it or one of its CAs has changed.
 func (t *Tokens) refresh() {
 	info, err := os.Stat(t.path)
 	if err != nil {
 		info = nil
 	}
-	if sameFile(info, t.read) && !t.haveCAsChanged() {
+	isRetryDue := t.fault != nil && time.Since(t.readAt) >= faultRetry
+	if sameFile(info, t.read) && !t.haveCAsChanged() && !isRetryDue {
 		return
 	}
+	before := t.fault
 	switch err := t.load(); {
-	case errors.Is(err, errNoTokens):
-		t.log.Warn("all tokens are revoked unless their file is being rewritten, and the node needs one to start again", zap.Error(err))
-	case err != nil:
-		t.log.Error("new token file refused, the previous tokens remain valid", zap.Error(err))
+	case err == nil:
+		t.log.Info("token file read again", zap.String("file", t.path), zap.Int("tokens", len(t.table.entries)))
+	case before == nil || before.Error() != err.Error():
+		t.LogFault(err)
+	}
+}
+
+// LogFault says what a fault of the file means.
+func (t *Tokens) LogFault(fault error) {
+	switch {
+	case errors.Is(fault, ErrNoTokens):
+		t.log.Warn("the token file admits nobody", zap.Error(fault))
+	case IsUnreadable(fault):
+		t.log.Error("can't read the token file, so its tokens will end", zap.Duration("within", unreadableTime), zap.Error(fault))
 	default:
-		t.log.Info("token file read again", zap.String("file", t.path), zap.Int("tokens", len(t.table.principals)))
+		t.log.Error("the token file has wrong lines, which admit nobody", zap.Error(fault))
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/spf13/cobra"
+	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/internal/text/keyfile"
 	"github.com/hupe1980/rivven-cluster/node/internal/access"
@@ -44,6 +45,9 @@ func (s *subjectFlags) lineFor(p access.Principal, tokenFile string) (token, lin
 		err = errors.New("--client-ca needs either --subject or --subject-of")
 	case s.clientCA != "":
 		subject, err = s.certificateSubject(tokenFile)
+	default:
+		tokens, _ := access.OpenTokens(tokenFile, zap.NewNop()) // only its lines about issuers matter
+		err = tokens.CheckIssuer(s.issuer)
 	}
 	if err != nil {
 		return "", "", err
@@ -83,7 +87,7 @@ func pathFrom(tokenFile, ca string) (string, error) {
 	return ca, nil
 }
 
-// readSubject returns that of the first certificate in a file.
+// readSubject returns what identifies the holder of the first certificate in a file.
 func readSubject(path string) (string, error) {
 	text, err := wholefile.Read(path)
 	if err != nil {
@@ -97,7 +101,7 @@ func readSubject(path string) (string, error) {
 		if err != nil {
 			return "", fmt.Errorf("%s: %w", path, err)
 		}
-		return certsubject.Of(certificate), nil
+		return certsubject.Holder(certificate)
 	}
 	return "", fmt.Errorf("%s has no certificate in PEM", path)
 }

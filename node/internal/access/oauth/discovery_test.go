@@ -1,6 +1,7 @@
 package oauth
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -12,13 +13,13 @@ import (
 
 func TestKeysComeOnlyFromAVerifiedIssuer(t *testing.T) {
 	issuer := signintest.StartIssuer(t)
-	if keys, err := fetchKeys(t.Context(), issuer.URL, issuer.CAFile); len(keys) != 1 {
+	if keys, err := fetchKeys(t.Context(), Issuer{URL: issuer.URL}, issuer.CAFile); len(keys) != 1 {
 		t.Fatal(keys, err)
 	}
-	if _, err := fetchKeys(t.Context(), issuer.URL, ""); err == nil {
+	if _, err := fetchKeys(t.Context(), Issuer{URL: issuer.URL}, ""); err == nil {
 		t.Error("an issuer with an unknown CA is trusted")
 	}
-	_, err := fetchKeys(t.Context(), issuer.URL+"/", issuer.CAFile)
+	_, err := fetchKeys(t.Context(), Issuer{URL: issuer.URL + "/"}, issuer.CAFile)
 	if !strings.Contains(fmt.Sprint(err), "calls itself") {
 		t.Errorf("a slash too many gives %v", err)
 	}
@@ -50,7 +51,7 @@ func TestFaultyDocumentsAreRefused(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	if keys, err := fetchKeys(t.Context(), server.URL+"/mixed", secure.CAFile); len(keys) != 1 {
+	if keys, err := fetchKeys(t.Context(), Issuer{URL: server.URL + "/mixed"}, secure.CAFile); len(keys) != 1 {
 		t.Errorf("beside unusable keys we find %v: %v", keys, err)
 	}
 	for name, want := range map[string]string{
@@ -60,8 +61,27 @@ func TestFaultyDocumentsAreRefused(t *testing.T) {
 		"/huge":       "JSON of at most",
 		"/page":       "JSON of at most",
 	} {
-		if _, err := fetchKeys(t.Context(), server.URL+name, secure.CAFile); !strings.Contains(fmt.Sprint(err), want) {
+		if _, err := fetchKeys(t.Context(), Issuer{URL: server.URL + name}, secure.CAFile); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: got %v, want %q", name, err, want)
 		}
 	}
 }
+
+func TestKeysComeWithoutTLSOnlyIfTheIssuerAllowsIt(t *testing.T) {
+	reached := errors.New("the request was sent")
+	for issuer, isSent := range map[Issuer]bool{
+		{URL: "http://keycloak.invalid", AllowsHTTP: true}:              true,
+		{URL: "http://keycloak.invalid"}:                                false,
+		{URL: "http://127.0.0.1"}:                                       false,
+		{URL: "http://adfs.invalid", Keys: "https://adfs.invalid/keys"}: false,
+	} {
+		request := httptest.NewRequest(http.MethodGet, "http://keycloak.invalid/keys", nil)
+		if _, err := (noDowngrade{failing{reached}, issuer}).RoundTrip(request); errors.Is(err, reached) != isSent {
+			t.Errorf("%+v: %v", issuer, err)
+		}
+	}
+}
+
+type failing struct{ err error }
+
+func (f failing) RoundTrip(*http.Request) (*http.Response, error) { return nil, f.err }

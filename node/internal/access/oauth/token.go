@@ -5,6 +5,7 @@
 package oauth
 
 import (
+	"cmp"
 	"errors"
 	"strings"
 	"time"
@@ -15,7 +16,8 @@ import (
 
 // The reasons for refusing a token. Their texts are constant, so they give nothing of the token away.
 var (
-	ErrMalformed  = errors.New("the token is no JWT with iss, sub and exp that is signed with RSA, ECDSA or Ed25519")
+	ErrMalformed  = errors.New("the token is no JWT with iss and exp that is signed with RSA, ECDSA or Ed25519")
+	ErrNoSubject  = errors.New("the token lacks the claim that identifies its client: name another with claim=")
 	ErrAudience   = errors.New("the token is for none of the audiences in admin.oauth_audiences")
 	ErrExpired    = errors.New("the token has expired")
 	ErrEarly      = errors.New("the token isn't valid yet: compare the clocks of the node and the issuer")
@@ -38,10 +40,11 @@ var algorithms = []jose.SignatureAlgorithm{
 
 // Token is what a JWT says about itself. None of it counts before [Verifier.Verify] has accepted it.
 type Token struct {
-	Issuer, Subject string
-	Expires         time.Time
+	Issuer  string
+	Expires time.Time
 
 	claims jwt.Claims
+	all    map[string]any
 	signed *jwt.JSONWebToken
 }
 
@@ -60,21 +63,34 @@ func Parse(text string) (*Token, error) {
 		return nil, ErrMalformed
 	}
 	var claims jwt.Claims
-	err = signed.UnsafeClaimsWithoutVerification(&claims)
-	if err != nil || claims.Issuer == "" || claims.Subject == "" || claims.Expiry == nil {
+	var all map[string]any
+	err = signed.UnsafeClaimsWithoutVerification(&claims, &all)
+	if err != nil || claims.Issuer == "" || claims.Expiry == nil {
 		return nil, ErrMalformed
 	}
 	return &Token{
 		Issuer:  claims.Issuer,
-		Subject: claims.Subject,
 		Expires: claims.Expiry.Time(),
 		claims:  claims,
+		all:     all,
 		signed:  signed,
 	}, nil
 }
 
-func (t *Token) checkClaims(audiences []string, now time.Time) error {
-	switch err := t.claims.ValidateWithLeeway(jwt.Expected{AnyAudience: audiences, Time: now}, clockSkew); {
+// Subject returns the claim that identifies the clients of an issuer, or "" if it is missing or no string.
+func (t *Token) Subject(issuer Issuer) string {
+	subject, _ := t.all[cmp.Or(issuer.Claim, SubjectClaim)].(string)
+	return subject
+}
+
+func (t *Token) checkClaims(issuer Issuer, audiences []string, now time.Time) error {
+	expected := jwt.Expected{AnyAudience: audiences, Time: now}
+	if issuer.AllowsNoAudience && len(t.claims.Audience) == 0 {
+		expected.AnyAudience = nil
+	}
+	switch err := t.claims.ValidateWithLeeway(expected, clockSkew); {
+	case t.Subject(issuer) == "":
+		return ErrNoSubject
 	case errors.Is(err, jwt.ErrInvalidAudience), len(audiences) == 0:
 		return ErrAudience
 	case !now.Before(t.Expires):

@@ -41,7 +41,7 @@ type Config struct {
 // key's withdrawal does.
 type Verifier struct {
 	cfg   Config
-	fetch func(ctx context.Context, issuer, caFile string) ([]jose.JSONWebKey, error)
+	fetch func(ctx context.Context, issuer Issuer, caFile string) ([]jose.JSONWebKey, error)
 	// ctx ends with Close, which waits for the goroutines in running.
 	ctx     context.Context
 	cancel  context.CancelFunc
@@ -55,7 +55,7 @@ type Verifier struct {
 
 // issuer has one goroutine that fetches its keys. Verifier.mu guards keys, fault and nextFetch.
 type issuer struct {
-	url  string
+	Issuer
 	stop context.CancelFunc
 	// wanted asks for a fetch before the next one is due.
 	wanted chan struct{}
@@ -89,40 +89,50 @@ func (v *Verifier) Close() {
 }
 
 // KeepOnly stops following all other issuers.
-func (v *Verifier) KeepOnly(urls []string) {
+func (v *Verifier) KeepOnly(issuers []Issuer) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for url, i := range v.issuers {
-		if !slices.Contains(urls, url) {
+		if !slices.Contains(issuers, i.Issuer) {
 			i.stop()
 			delete(v.issuers, url)
 		}
 	}
 }
 
-// Follow fetches the keys of further issuers in the background, now and from time to time.
-func (v *Verifier) Follow(urls []string) {
+// Follow fetches the keys of further issuers in the background, now and from time to time. It begins anew with
+// an issuer whose options have changed.
+func (v *Verifier) Follow(issuers []Issuer) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	for _, url := range urls {
-		if v.issuers[url] != nil || v.ctx.Err() != nil {
+	for _, next := range issuers {
+		known := v.issuers[next.URL]
+		if known != nil && known.Issuer == next || v.ctx.Err() != nil {
 			continue
+		}
+		if known != nil {
+			known.stop()
 		}
 		ctx, stop := context.WithCancel(v.ctx)
 		i := &issuer{
-			url:       url,
+			Issuer:    next,
 			stop:      stop,
 			wanted:    make(chan struct{}, 1),
-			keys:      v.saved.of(url),
+			keys:      v.saved.of(next.keySource()),
 			nextFetch: make(chan struct{}),
 		}
-		v.issuers[url] = i
+		v.issuers[next.URL] = i
 		v.running.Go(func() { v.keepFetching(ctx, i) })
 	}
 }
 
-// Follows reports whether an issuer is on the list.
-func (v *Verifier) Follows(url string) bool { return v.issuerAt(url) != nil }
+// Followed returns the issuer with a URL, if it is on the list.
+func (v *Verifier) Followed(url string) (Issuer, bool) {
+	if i := v.issuerAt(url); i != nil {
+		return i.Issuer, true
+	}
+	return Issuer{}, false
+}
 
 func (v *Verifier) issuerAt(url string) *issuer {
 	v.mu.Lock()
@@ -156,7 +166,7 @@ func (v *Verifier) Verify(ctx context.Context, t *Token) error {
 	if i == nil {
 		return ErrSignature
 	}
-	if err := t.checkClaims(v.cfg.Audiences, time.Now()); err != nil {
+	if err := t.checkClaims(i.Issuer, v.cfg.Audiences, time.Now()); err != nil {
 		return err
 	}
 	keys, _ := v.keysOf(i)
@@ -167,7 +177,7 @@ func (v *Verifier) Verify(ctx context.Context, t *Token) error {
 	keys, fault := v.keysOf(i)
 	switch isValid, isKeyKnown := t.checkSignature(keys); {
 	case isValid:
-		return t.checkClaims(v.cfg.Audiences, time.Now())
+		return t.checkClaims(i.Issuer, v.cfg.Audiences, time.Now())
 	case !isKeyKnown && (!hasFetched || fault != nil):
 		return ErrIssuerDown
 	}
@@ -235,7 +245,7 @@ func (v *Verifier) refresh(ctx context.Context, i *issuer) bool {
 	v.mu.Unlock()
 	defer close(fetched)
 
-	keys, err := v.fetch(ctx, i.url, v.cfg.CAFile)
+	keys, err := v.fetch(ctx, i.Issuer, v.cfg.CAFile)
 	if ctx.Err() != nil {
 		return false
 	}
@@ -247,14 +257,14 @@ func (v *Verifier) refresh(ctx context.Context, i *issuer) bool {
 	}
 	v.mu.Unlock()
 
-	switch log := v.cfg.Log.With(zap.String("issuer", i.url)); {
+	switch log := v.cfg.Log.With(zap.String("issuer", i.URL)); {
 	case err != nil && !wasDown:
 		log.Warn("can't get the keys of an issuer, so the known ones stay in use", zap.Error(err))
 	case err == nil && wasDown:
 		log.Info("an issuer answers again")
 	}
 	if err == nil {
-		v.saved.replace(i.url, keys)
+		v.saved.replace(i.keySource(), keys)
 	}
 	return err == nil
 }

@@ -42,7 +42,7 @@ func (p *publisher) change(edit func()) {
 
 func (p *publisher) publish(keys ...jose.JSONWebKey) { p.change(func() { p.keys = keys }) }
 
-func (p *publisher) fetch(ctx context.Context, _, _ string) (public []jose.JSONWebKey, err error) {
+func (p *publisher) fetch(ctx context.Context, _ Issuer, _ string) (public []jose.JSONWebKey, err error) {
 	var delay time.Duration
 	p.change(func() {
 		p.fetches++
@@ -62,7 +62,7 @@ func (p *publisher) fetch(ctx context.Context, _, _ string) (public []jose.JSONW
 func (p *publisher) newVerifier(t *testing.T, keysFile string) *Verifier {
 	v := NewVerifier(Config{Audiences: []string{"events", "rivven"}, KeysFile: keysFile, Log: zap.NewNop()})
 	v.fetch = p.fetch
-	v.Follow([]string{testIssuer})
+	v.Follow([]Issuer{{URL: testIssuer}})
 	t.Cleanup(v.Close)
 	return v
 }
@@ -133,7 +133,7 @@ func TestOnlyValidTokensAreAccepted(t *testing.T) {
 			{"another audience", with("aud", "rivven-staging"), ErrAudience},
 			{"no audience", with("aud", []string{}), ErrAudience},
 			{"no end", with("exp", nil), ErrMalformed},
-			{"no subject", with("sub", ""), ErrMalformed},
+			{"no subject", with("sub", ""), ErrNoSubject},
 			{"another issuer", with("iss", testIssuer+"/"), ErrSignature},
 			{"another key with the same id", tokenOf(t, newKey(t, "ec"), nil), ErrSignature},
 			{"another algorithm than the key's", tokenOf(t, otherAlgorithm, nil), ErrSignature},
@@ -244,7 +244,7 @@ func FuzzTokens(f *testing.F) {
 		if err != nil {
 			return
 		}
-		_ = token.checkClaims([]string{"rivven"}, time.Now())
+		_ = token.checkClaims(Issuer{}, []string{"rivven"}, time.Now())
 		if isValid, _ := token.checkSignature(keys); isValid {
 			t.Errorf("%q is valid without the key", text)
 		}

@@ -9,8 +9,10 @@ import (
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"net"
+	"net/url"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 )
@@ -53,6 +55,21 @@ func (c *Certificate) Issue(name string, lifetime time.Duration) *Certificate {
 		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth},
 	})
+}
+
+// IssueNamed returns a client's certificate with any subject. A name with a colon is a URI, and any other a DNS name.
+func (c *Certificate) IssueNamed(subject pkix.Name, names ...string) *Certificate {
+	template := &x509.Certificate{Subject: subject, NotAfter: time.Now().Add(time.Hour)}
+	for _, name := range names {
+		if !strings.Contains(name, ":") {
+			template.DNSNames = append(template.DNSNames, name)
+			continue
+		}
+		uri, err := url.Parse(name)
+		must(c.t, err)
+		template.URIs = append(template.URIs, uri)
+	}
+	return create(c.t, c, template)
 }
 
 // Pool trusts this certificate.

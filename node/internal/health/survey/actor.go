@@ -43,6 +43,8 @@ type Config struct {
 	// RefusedFiles describes the files that the node can't use. It is asked for each report, so that a check before a restart
 	// sees a change that was just made. It may be nil.
 	RefusedFiles func() []string
+	// WrongTokens describes the faults of a token file with which the node would start, or returns "". It may be nil.
+	WrongTokens func() string
 	// Logs answers the query of a [GetLogs]. It may be nil.
 	Logs func(query []byte) (report []byte)
 	// WantsTCP makes the node report the peers to which it can't use TCP.

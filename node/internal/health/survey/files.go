@@ -26,11 +26,25 @@ func (r *reporter) fileProblems() []*Problem {
 	}}
 }
 
+// wrongTokensStep also marks the problem as one with which the node starts.
+const wrongTokensStep = `run "rivven-node config check" on that node, and correct those lines; all others count`
+
+func (r *reporter) tokenProblems() []*Problem {
+	if r.cfg.WrongTokens == nil {
+		return nil
+	}
+	text := r.cfg.WrongTokens()
+	if text == "" {
+		return nil
+	}
+	return []*Problem{{Cause: finding.FileRefused.Cause, Message: clip(text), NextStep: wrongTokensStep}}
+}
+
 // obstaclesToStart says why a node might not come back if it stopped.
 func (v *View) obstaclesToStart(id uint64) (reasons []string) {
 	for _, n := range v.nodes {
 		for _, p := range n.problems {
-			if n.id == id && p.Cause == finding.FileRefused.Cause {
+			if n.id == id && p.Cause == finding.FileRefused.Cause && p.NextStep != wrongTokensStep {
 				reasons = append(reasons, fmt.Sprintf("node %d may not start again: %s", id, clip(p.Message)))
 			}
 		}

@@ -78,7 +78,7 @@ func (r *reporter) report(ctx actor.Context, request *GetReport, then func(*Repo
 		out := &Report{More: len(groups) > pageSize, Failed: err != nil}
 		if request.GetAfter() == "" {
 			out.Problems, out.Program = r.currentProblems(ctx), r.describeProgram(ctx, request.GetProgram())
-			out.Problems = append(out.Problems, r.fileProblems()...)
+			out.Problems = slices.Concat(out.Problems, r.fileProblems(), r.tokenProblems())
 		}
 		describe(ctx, groups[:min(len(groups), pageSize)], func(replicas []*Replica) {
 			out.Replicas = replicas

@@ -31,6 +31,6 @@ func (v *View) tokenFindings() []client.Finding {
 		sets = append(sets, plural.Nodes(nodes[fingerprint]))
 	}
 	f.Message = "a revoked token may still work, because the tokens of " + clip(strings.Join(sets, " differ from those of "))
-	f.NextStep = "copy the current admin.token_file to every node; a node whose log says that the file is faulty keeps its previous tokens"
+	f.NextStep = "copy the current admin.token_file to every node"
 	return []client.Finding{f}
 }
