@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -14,8 +15,11 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/node/internal/access"
+	"github.com/hupe1980/rivven-cluster/node/internal/access/localsecret"
 	"github.com/hupe1980/rivven-cluster/node/internal/access/localuser"
 	"github.com/hupe1980/rivven-cluster/node/internal/access/oauth"
+	"github.com/hupe1980/rivven-cluster/node/internal/access/users"
+	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 	"github.com/hupe1980/rivven-cluster/node/internal/start/datadir"
 )
 
@@ -26,10 +30,14 @@ const issuerCheckInterval = time.Second
 func (r *root) openAccess(actor.Context) (err error) {
 	n := r.node
 	cfg, log := n.cfg.Admin, n.system.Log().Named("admin")
-	if cfg.Bind == config.AdminOff && cfg.HealthBind == "" && n.cfg.Kafka.Bind == "" {
+	hasListeners := cfg.Bind != config.AdminOff || cfg.HealthBind != "" || n.cfg.Kafka.Bind != ""
+	r.tokens = access.WithoutFile(log)
+	switch {
+	case !hasListeners && n.opts.transport != nil: // a simulated node
+		r.tokens = nil
 		return nil
-	}
-	if cfg.TokenFile != "" {
+	case !hasListeners: // it follows the users only so that no change of them waits for this node
+	case cfg.TokenFile != "":
 		r.tokens, err = access.OpenTokens(cfg.TokenFile, log)
 		if access.IsUnreadable(err) {
 			return fmt.Errorf("admin.token_file: %w", err)
@@ -37,19 +45,58 @@ func (r *root) openAccess(actor.Context) (err error) {
 		if err != nil {
 			r.tokens.LogFault(err)
 		}
-		if err := r.followIssuers(log); err != nil {
-			return err
+	default:
+		r.localSecrets, err = localsecret.Open(n.cfg.DataDir)
+		if err != nil {
+			log.Warn("can't keep the local secret, so only users that the system names are served", zap.Error(err))
+		} else if !localuser.IsReliable() {
+			log.Info("clients that the system can't name need the local secret", zap.String("file", r.localSecrets.Path))
 		}
-		r.publish(func(f *nodeState) { f.tokens = r.tokens })
-	} else if localuser.AdmitsEverybody() {
-		log.Warn("this system doesn't tell who is calling, so every user of the machine is an admin: set admin.token_file")
 	}
+	if run := n.opts.components; run.raft && run.ring {
+		r.tokens.FollowCluster()
+	}
+	if !hasListeners {
+		return nil
+	}
+	if err := r.followIssuers(log); err != nil {
+		return err
+	}
+	r.publish(func(f *nodeState) { f.tokens = r.tokens })
 	if cfg.AuditFile != "" {
 		if r.audit, err = access.OpenAudit(cfg.AuditFile, log, n.system.Metrics()); err != nil {
 			return fmt.Errorf("admin.audit_file: %w", err)
 		}
 	}
 	return nil
+}
+
+// publishSecret lets our own clients prove their user where the system may not name it.
+func (r *root) publishSecret(address string) (withdraw func()) {
+	if r.localSecrets == nil || localuser.IsReliable() {
+		return nil
+	}
+	withdraw, err := localsecret.Publish(address)
+	if err != nil {
+		r.log.Warn("commands need --token-file", zap.String("file", r.localSecrets.Path), zap.Error(err))
+	}
+	return withdraw
+}
+
+func (r *root) spawnUsers(ctx actor.Context) error {
+	n := r.node
+	confirmation, err := users.ReadConfirmation(n.cfg.DataDir)
+	if err != nil { // the users stay unconfirmed
+		r.log.Warn("ignored the offline confirmation of the users", zap.Error(err))
+	}
+	props := users.Props(users.Config{
+		Meta:         n.metadata(),
+		NodeID:       n.cfg.ID,
+		ClusterID:    r.identity.ClusterID,
+		Tokens:       r.tokens,
+		Confirmation: confirmation,
+	})
+	return r.spawn(ctx, props, nil, users.Name)
 }
 
 // followIssuers never waits for an issuer, so a node starts while one is down.
@@ -70,7 +117,7 @@ func (r *root) followIssuers(log *zap.Logger) error {
 	})
 	r.tokens.FollowIssuers(verifier)
 	ctx, cancel := context.WithCancel(context.Background())
-	go watchIssuers(ctx, r.node.System(), r.tokens)
+	go watchAccess(ctx, r.node.System(), r.tokens)
 	r.leaveIssuers = func() {
 		cancel()
 		verifier.Close()
@@ -78,15 +125,38 @@ func (r *root) followIssuers(log *zap.Logger) error {
 	return nil
 }
 
-// watchIssuers keeps the finding about issuers current.
-func watchIssuers(ctx context.Context, system *actor.ActorSystem, tokens *access.Tokens) {
-	var reported actors.Problem
-	for realtime.Sleep(ctx, issuerCheckInterval) {
-		if p := problemOf(tokens.Outages()); p != reported {
-			reported = p
-			p.Cause = string(client.CauseIssuerUnreachable)
+// watchAccess keeps the findings about issuers and refused users current, and the node's report about its token file.
+func watchAccess(ctx context.Context, system *actor.ActorSystem, tokens *access.Tokens) {
+	reported := map[client.Cause]actors.Problem{}
+	report := func(cause client.Cause, p actors.Problem) {
+		if p != reported[cause] {
+			reported[cause] = p
+			p.Cause = string(cause)
 			actors.ReportProblem(system, p)
 		}
+	}
+	for file := uint64(0); realtime.Sleep(ctx, issuerCheckInterval); {
+		report(client.CauseIssuerUnreachable, problemOf(tokens.Outages()))
+		report(client.CauseUserRefused, problemOfRefused(tokens.RefusedUsers()))
+		if next := tokens.Fingerprint(); next != file {
+			file = next
+			system.Root.Send(system.NewLocalPID(users.Name), &users.FileChanged{})
+		}
+	}
+}
+
+func problemOfRefused(refused []access.RefusedUser) actors.Problem {
+	if len(refused) == 0 {
+		return actors.Problem{}
+	}
+	var texts []string
+	for _, user := range refused {
+		texts = append(texts, fmt.Sprintf("%s asks for %s", user.Name, user.Request))
+	}
+	return actors.Problem{
+		Message:  "for a minute or more, the node has kept refusing " + plural.Of(len(refused), "user") + " for lack of rights",
+		Private:  strings.Join(texts, ", "),
+		NextStep: `widen the role with "rivven-node access update" or in the token file, or stop the client`,
 	}
 }
 

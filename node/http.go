@@ -53,8 +53,9 @@ func (r *root) startHTTPServers(actor.Context) error {
 		Self: admin.Self{
 			ID: n.cfg.ID, Name: n.cfg.NodeName, ClusterName: n.cfg.Name, Address: n.Address(), GossipAddress: n.GossipAddress(), ClusterID: n.ClusterID,
 		},
-		Health:   admin.Health{Live: health{n}.checkLive, Ready: health{n}.readyConditions, LostQuorum: health{n}.lostQuorum, Local: health{n}.localState},
-		KeyOwner: n.KeyOwner, History: r.history, Kinds: n.opts.kinds, Coordination: n.coordination(),
+		Health:       admin.Health{Live: health{n}.checkLive, Ready: health{n}.readyConditions, LostQuorum: health{n}.lostQuorum, Local: health{n}.localState},
+		LocalSecrets: r.localSecrets,
+		KeyOwner:     n.KeyOwner, History: r.history, Kinds: n.opts.kinds, Coordination: n.coordination(),
 		Program: admin.Program{LogLevel: n.opts.logLevel, RecentLog: n.opts.recentLog, Settings: n.settings, DataDir: n.cfg.DataDir},
 		Gather:  n.opts.gatherer, Store: n.Store(), Tokens: r.tokens, Audit: r.audit, Renewer: r.renewer(), Tracing: n.opts.tracing, Log: n.system.Log().Named("admin"),
 	})
@@ -67,12 +68,14 @@ func (r *root) startHTTPServers(actor.Context) error {
 	}
 	if devhost.Of(n.System()) != nil { // the command dev listens, and passes the requests on
 		r.publish(func(f *nodeState) { f.adminAddress = cfg.Bind })
+		r.publishSecret(cfg.Bind) // dev keeps the address until the process ends
 	} else if cfg.Bind != config.AdminOff {
 		address, err := r.http.serve(cfg.Bind, r.adminTLS(cfg.Bind), server.Serve)
 		if err != nil {
 			return fmt.Errorf("admin API: %w: check the setting admin.bind_address", err)
 		}
 		r.publish(func(f *nodeState) { f.adminAddress = address })
+		r.withdrawSecret = r.publishSecret(address)
 	}
 	if cfg.HealthBind != "" {
 		address, err := r.http.serve(cfg.HealthBind, nil, server.ServeHealth)

@@ -25,12 +25,17 @@ func (r *root) refusedFiles() (problems []string) {
 
 // wrongTokens describes a token file with which the node would start, but which admits fewer than it is meant to.
 func (r *root) wrongTokens() string {
-	fault := r.node.state.Load().tokens.Fault() // it may quote a token
+	tokens := r.node.state.Load().tokens
+	fault := tokens.Fault() // it may quote a token
 	if wrong, ok := errors.AsType[access.WrongLines](fault); ok {
 		return "these lines of admin.token_file are wrong, and admit nobody: " + wrong.Numbers()
 	}
 	if errors.Is(fault, access.ErrNoTokens) {
 		return "admin.token_file has no token"
+	}
+	if lines := tokens.RevokedAdmins(); len(lines) > 0 {
+		return fmt.Sprintf("remove these lines of admin.token_file, whose admins are revoked or demoted, "+
+			"because a restore would bring them back: %v", lines)
 	}
 	return ""
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/messages/wiping"
 	"github.com/hupe1980/rivven-cluster/internal/process/lifetime"
 	"github.com/hupe1980/rivven-cluster/node/internal/access"
+	"github.com/hupe1980/rivven-cluster/node/internal/access/localsecret"
 	"github.com/hupe1980/rivven-cluster/node/internal/backup"
 	"github.com/hupe1980/rivven-cluster/node/internal/health/events"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkalink"
@@ -40,11 +41,13 @@ type root struct {
 	remote           *remote.Remote
 	certificates     *certs.Source
 	http             *httpServers
-	leaveIssuers     func()           // nil without tokens
-	kafka            kafkalink.Server // nil unless it is configured
-	tokens           *access.Tokens   // nil unless clients need one
-	audit            *access.Audit    // may be nil
-	history          *events.History  // for the admin API; nil without it
+	leaveIssuers     func()               // nil without listeners for clients
+	kafka            kafkalink.Server     // nil unless it is configured
+	tokens           *access.Tokens       // nil without listeners for clients
+	localSecrets     *localsecret.Secrets // nil with a token file
+	withdrawSecret   func()               // nil unless one is published
+	audit            *access.Audit        // may be nil
+	history          *events.History      // for the admin API; nil without it
 	members          membership.View
 	generations      *joining.Generations // generations of the peers' data directories
 	fixedLevel       atomic.Uint32        // the feature level below which the cluster can't go back, or 0
@@ -254,6 +257,7 @@ func (r *root) onReady(ctx actor.Context, m *joining.Ready) {
 		// These only serve requests, or watch the actors above.
 		{hasMetadata, r.spawnRepair},
 		{hasMetadata, r.spawnCoordinator},
+		{hasMetadata && r.tokens != nil, r.spawnUsers},
 		{hasMetadata && run.swim, r.spawnCheckup},
 	} {
 		if !step.runs {
@@ -329,6 +333,9 @@ func (r *root) close() {
 	r.node.early.Release(r.lateActors()...)
 	if r.kafka != nil {
 		r.kafka.Close()
+	}
+	if r.withdrawSecret != nil {
+		r.withdrawSecret()
 	}
 	if r.http != nil {
 		r.http.close()

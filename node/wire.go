@@ -6,6 +6,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/messages/nodeview"
 	"github.com/hupe1980/rivven-cluster/internal/process/lifetime"
+	"github.com/hupe1980/rivven-cluster/node/internal/access/users"
 	"github.com/hupe1980/rivven-cluster/node/internal/backup"
 	"github.com/hupe1980/rivven-cluster/node/internal/health/checkup"
 	"github.com/hupe1980/rivven-cluster/node/internal/health/survey"
@@ -33,6 +34,7 @@ func WireTypes() map[string][]proto.Message {
 		actors.NameRemote:       nil,
 		actors.NameStore:        nil,
 		actors.NameAttempts:     nil,
+		users.Name:              users.WireTypes(),
 		actors.NameBootstrap:    joining.WireTypes(),
 		actors.NameSnapshots:    snapshots.WireTypes(),
 		backup.Name:             backup.WireTypes(),

@@ -16,13 +16,14 @@
 //	config check, print      check a configuration; print the one in force, or all settings with their defaults
 //	tls ca, cert             create the cluster's certificate authority and the nodes' certificates
 //	tls token, join          let a new machine fetch its certificate from a running cluster
-//	access create            create a token for the admin API
+//	access create --file     add a token to a token file
 //	version                  the version of this program, and its feature level
 //
 // Ask a running cluster, through the admin API of any node (--server or RIVVEN_SERVER;
 // --token-file, RIVVEN_TOKEN_FILE or RIVVEN_TOKEN; --ca or RIVVEN_CA_FILE):
 //
 //	wait                     wait until the cluster is ready
+//	access                   create, list, update, revoke, apply, import and confirm users
 //	status                   nodes, leader and partitions; what is wrong, and what to do about it
 //	members                  the membership; drain, remove and block nodes
 //	peers                    the connections of one node with their queues and losses

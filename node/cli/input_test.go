@@ -48,7 +48,7 @@ func TestFlagsAndFilesAreHonouredOrRefused(t *testing.T) {
 		{"config check node.yaml", 2, "token file tokens: line 1"},
 		{"config check tags.yaml", 2, "at most 2048"},
 		{"config print node.yaml -o json", 0, `"node_id": 1`},
-		{"access create bob --file tokens", 0, "once the file is corrected"},
+		{"access create bob --file tokens", 0, "wrong lines admit nobody"},
 		{"tls ca create --out=~/ca", 2, "not expanded"},
 		{"tls ca create --out ca", 0, "ca.pem"},
 		{"tls cert create --ca ca --id 010", 0, "node10"},

@@ -80,6 +80,8 @@ const (
 	CauseTopicMinimumLow    Cause = "topic_minimum_low"    // 83: a minority of a topic's copies can acknowledge writes
 	CauseActorBlocked       Cause = "actor_blocked"        // 84: an ordinary actor doesn't return from a message, or doesn't stop
 	CauseIssuerUnreachable  Cause = "issuer_unreachable"   // 85: a node can't get the keys of an issuer of OAuth tokens
+	CauseUsersUnconfirmed   Cause = "users_unconfirmed"    // 86: restored users wait for a confirmation
+	CauseUserRefused        Cause = "user_refused"         // 87: a known user keeps being refused for lack of rights
 
 	// End of what is generated.
 )

@@ -41,7 +41,8 @@ type Config struct {
 	Addresses []string
 	// TLS selects https for addresses without a scheme.
 	TLS *tls.Config
-	// Token is the bearer token. It is sent without TLS only to this machine.
+	// Token is the bearer token. It is sent without TLS only to this machine. Without one, the client proves to a node
+	// on this machine that it runs as the same user.
 	Token string
 	// TokenSource replaces Token for a token that expires, such as one of an OAuth issuer. It is called for each
 	// request, also concurrently, so it should keep a token until that nears its end.
@@ -297,6 +298,9 @@ func (n *nodes) newRequest(ctx context.Context, base *url.URL, r call, body []by
 	token, err := n.token(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("get the token: %w", err)
+	}
+	if token == "" && base.Scheme == "http" {
+		token = localSecretFor(req.URL)
 	}
 	if token != "" {
 		req.Header.Set("Authorization", "Bearer "+token)

@@ -595,7 +595,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A node has refused a changed file, and may not start again
-          description: The node goes on with the previous content, so a revoked token may still work.
+          description: The node goes on with the previous content, except that wrong lines of a token file admit nobody.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenfilerefused
 
       - alert: RivvenLogDiskSlow
@@ -660,6 +660,24 @@ groups:
           summary: A node can't get the keys of an issuer of OAuth tokens
           description: The node refuses tokens with a new key, and accepts those with a key that was withdrawn.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenissuerunreachable
+
+      - alert: RivvenUsersUnconfirmed
+        expr: max by (job) (rivven_health_findings{cause="users_unconfirmed"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Restored users wait for a confirmation
+          description: Only the admins of token files are served, and none of Kafka's clients.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenusersunconfirmed
+
+      - alert: RivvenUserRefused
+        expr: max by (job) (rivven_health_findings{cause="user_refused"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A known user keeps being refused for lack of rights
+          description: A client may stand still, because its role doesn't allow what it asks for.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenuserrefused
 
       # End of what is generated.
 

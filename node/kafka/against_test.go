@@ -193,7 +193,12 @@ func (c *comparison) checkComplete(t *testing.T) {
 			t.Errorf("this difference is gone, so remove it from the table and from the manual: %+v", entry)
 		}
 	}
+	// Only a user that exists can have a quota, and the compared clusters have none. TestATeamStaysWithinItsRates has one.
+	needUsers := []kmsg.Key{kmsg.DescribeClientQuotas, kmsg.AlterClientQuotas, kmsg.DescribeUserSCRAMCredentials}
 	for key, r := range c.versions {
+		if slices.Contains(needUsers, key) {
+			continue
+		}
 		for version := r.least; version <= r.most; version++ {
 			if !c.isCompared[[2]int16{key.Int16(), version}] {
 				t.Errorf("no script asks version %d of %s", version, key.Name())

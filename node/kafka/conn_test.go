@@ -139,7 +139,7 @@ func TestViolationsEndTheConnection(t *testing.T) {
 		"large produce":             {signedIn, sized(1<<30, kafkatest.Produce("t", 0, nil)), meters.TooLarge},
 		"negative size":             {connect, sized(1<<31, manyPartitions(0)), meters.Malformed},
 		"HTTP":                      {connect, []byte("GET / HTTP/1.1\r\n\r\n"), meters.Unsupported},
-		"quotas":                    {signedIn, kafkatest.Frames(&kmsg.AlterClientQuotasRequest{}), meters.Unsupported},
+		"ACLs":                      {signedIn, kafkatest.Frames(&kmsg.CreateACLsRequest{}), meters.Unsupported},
 		"an array that lies":        {signedIn, lying, meters.Malformed},
 		"too many compact elements": {signedIn, kafkatest.Frames(&kmsg.FindCoordinatorRequest{Version: 4, CoordinatorKeys: make([]string, wire.MaxElements+1)}), meters.TooLarge},
 		"endless tags in a header":  {signedIn, endless(kafkatest.Frames(&kmsg.ProduceRequest{Version: 9})[:18]), meters.TooLarge},

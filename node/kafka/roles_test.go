@@ -96,6 +96,9 @@ func clusterRoleRows() []roleRow {
 		{"a producer's id", withAToken, nil, refused, codeFor(&kmsg.InitProducerIDRequest{})},
 		{"the cluster", withAToken, nil, refused, codeFor(&kmsg.DescribeClusterRequest{})},
 		{"folders", overseers, nil, refused, codeFor(&kmsg.DescribeLogDirsRequest{Version: 3})},
+		{"quotas", overseers, nil, refused, codeFor(&kmsg.DescribeClientQuotasRequest{})},
+		{"credentials of SCRAM", overseers, nil, refused, codeFor(&kmsg.DescribeUserSCRAMCredentialsRequest{})},
+		{"set a quota", "admin", kerr.InvalidRequest, refused, func(w wire) int16 { return w.setQuota("ip", "x", "x", 1) }},
 		{"moves", withAToken, nil, refused, codeFor(&kmsg.ListPartitionReassignmentsRequest{})},
 		{"move a replica", withAToken, kerr.InvalidReplicaAssignment, refused, codeFor(reassignmentOf("orders", 1))},
 		{"get a list of topics", withAToken, nil, hidden, func(w wire) int16 {

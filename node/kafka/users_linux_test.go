@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/hupe1980/rivven-cluster/node/internal/access/localsecret"
 	"github.com/hupe1980/rivven-cluster/node/internal/fortests/otheruser"
 	"github.com/hupe1980/rivven-cluster/node/internal/start/devhost"
 	"github.com/hupe1980/rivven-cluster/node/kafka"
@@ -30,6 +31,16 @@ func TestWithoutTokensOtherUsersAreRefused(t *testing.T) {
 	signIn := &kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte("\x00\x00any")}
 	wantCode(t, "any password", codeFor(signIn)(nobody), kerr.SaslAuthenticationFailed)
 	wantCode(t, "the own user's password", codeFor(signIn)(own), nil)
+
+	secrets, err := localsecret.Open(c.configs[0].DataDir)
+	must(t, err)
+	socket, err = dial(c.ctx, "tcp", c.address(0))
+	must(t, err)
+	defer socket.Close()
+	trusted := wire{t, socket}
+	signIn.SASLAuthBytes = []byte("\x00\x00" + secrets.Lasting)
+	wantCode(t, "the local secret", codeFor(signIn)(trusted), nil)
+	wantCode(t, "deleting with the local secret", trusted.deleteTopic("orders"), nil)
 }
 
 func TestDevServesKafkasClientsOfEveryUser(t *testing.T) {

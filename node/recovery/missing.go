@@ -29,6 +29,8 @@ type Gaps struct {
 	TrackedTopics []string `json:"tracked_topics,omitempty"`
 	// UnsavedTopics lists the TrackedTopics that haven't opted out with log.backup=false.
 	UnsavedTopics []string `json:"unsaved_topics,omitempty"`
+	// Unconfirmed is nil unless the cluster keeps users. It lacks their later revocations: see [ConfirmUsers].
+	Unconfirmed *Unconfirmed `json:"unconfirmed,omitempty"`
 }
 
 func trackedTopics(state metadata.State) (names []string) {
@@ -60,6 +62,7 @@ func (r *Reader) notePartitions(head *GroupHeader, data io.Reader) {
 // gaps returns what a backup lacks that was read to its end.
 func (r *Reader) gaps() Gaps {
 	gaps := Gaps{SilentNodes: r.ending.SilentNodes, TrackedTopics: withoutLogs(trackedTopics(r.metadata), r.logs)}
+	gaps.Unconfirmed = unconfirmedIn(r.metadata)
 	for _, name := range gaps.TrackedTopics {
 		if logcopy.IsWanted(r.metadata.Topic(name).SettingsMap()) {
 			gaps.UnsavedTopics = append(gaps.UnsavedTopics, name)

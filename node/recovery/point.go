@@ -67,6 +67,7 @@ func (st *staging) readPoint(ctx context.Context, point *points.Reader) (*NewClu
 		cluster.Groups = append(cluster.Groups, chain.Group)
 	}
 	cluster.Gaps = Gaps{Missing: statewiring.MissingInPoint(point, state), SilentNodes: point.SilentNodes, TrackedTopics: trackedTopics(state)}
+	cluster.Unconfirmed = unconfirmedIn(state)
 	return cluster, nil
 }
 

@@ -212,6 +212,7 @@ func (s *survivors) readMetadata(l *layout) error {
 // fill compares the replicas with the partitions of the new cluster.
 func (s *Selection) fill(l *layout) {
 	s.TrackedTopics = trackedTopics(l.state)
+	s.Unconfirmed = unconfirmedIn(l.state)
 	own := map[string]bool{}
 	for p := range l.state.KindPartitions() {
 		own[l.state.Kind(p.GetKind()).Group(p).Name()] = l.place(p, s)

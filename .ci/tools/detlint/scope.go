@@ -16,6 +16,7 @@ const module = "github.com/hupe1980/rivven-cluster"
 var deterministic = []string{
 	"node/internal/backup/**", "node/internal/health/survey/**", "node/internal/start/joining/**", "node/examples/broker/eventlog/**",
 	"actors/**", "raftactor/**", "swimactor/**", "ringactor/**", "remote/**", "testkit/**",
+	"node/internal/access/users/**",
 	"node/internal/repair/**", "node/internal/locks/coordinator/**", "node/coord/**", "internal/**",
 	"node/internal/health/checkup/**", "node/internal/kafka/kafkagroups/**", "node/internal/health/slowness/**", "node/internal/wipe/**", "node/internal/start/raftwiring/locator.go",
 }
@@ -42,8 +43,9 @@ var exempt = []string{
 	"ringactor/topiclog/internal/segments/directory.go", "ringactor/topiclog/internal/segments/session.go", // behind storage.Disk
 	"ringactor/topiclog/internal/segments/link_*.go", "ringactor/topiclog/internal/segments/hole_*.go",
 	"internal/fortests/workloads/record.go", "internal/fortests/workloads/table.go", // read and write the records of tests, outside of their worlds
-	"internal/process/lifetime/closing.go", // only real files are waited for
-	"node/coord/context.go",                // a context has a channel; it waits for none
+	"node/internal/access/users/confirmation.go", // read before the follower starts
+	"internal/process/lifetime/closing.go",       // only real files are waited for
+	"node/coord/context.go",                      // a context has a channel; it waits for none
 	// It walks a message with protobuf's Range. The order only decides which of several new fields an error names.
 	"raftactor/applier/fields.go",
 	// Only the goroutines of servers wait for turns.

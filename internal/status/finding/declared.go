@@ -586,7 +586,7 @@ var (
 		Link:    "operate/security.md#files-that-a-node-refuses",
 		Alert: &Alert{
 			Name: "RivvenFileRefused", For: 5 * time.Minute,
-			Description: "The node goes on with the previous content, so a revoked token may still work.",
+			Description: "The node goes on with the previous content, except that wrong lines of a token file admit nobody.",
 		},
 	})
 	LogDiskSlow = declare(Type{
@@ -650,6 +650,24 @@ var (
 		Alert: &Alert{
 			Name: "RivvenIssuerUnreachable", For: 5 * time.Minute,
 			Description: "The node refuses tokens with a new key, and accepts those with a key that was withdrawn.",
+		},
+	})
+	UsersUnconfirmed = declare(Type{
+		Cause: "users_unconfirmed", ExitCode: 86, Shared: true,
+		Summary: "restored users wait for a confirmation",
+		Link:    "operate/users.md#after-a-restore",
+		Alert: &Alert{
+			Name: "RivvenUsersUnconfirmed", For: 5 * time.Minute,
+			Description: "Only the admins of token files are served, and none of Kafka's clients.",
+		},
+	})
+	UserRefused = declare(Type{
+		Cause: "user_refused", ExitCode: 87, Impact: Advisory,
+		Summary: "a known user keeps being refused for lack of rights",
+		Link:    "operate/users.md#when-a-user-is-refused",
+		Alert: &Alert{
+			Name: "RivvenUserRefused", For: 5 * time.Minute,
+			Description: "A client may stand still, because its role doesn't allow what it asks for.",
 		},
 	})
 )

@@ -47,11 +47,16 @@ func (opened caFiles) haveChanged() bool {
 }
 
 // ReadCAs returns the certificates in a PEM file, which must contain those of CAs and nothing else.
-func ReadCAs(path string) (cas []*x509.Certificate, _ error) {
+func ReadCAs(path string) ([]*x509.Certificate, error) {
 	text, err := wholefile.Read(path)
 	if err != nil {
 		return nil, fmt.Errorf("read the CA: %w", err)
 	}
+	return parseCAs(path, text)
+}
+
+// parseCAs takes a path for its errors.
+func parseCAs(path string, text []byte) (cas []*x509.Certificate, _ error) {
 	text = keyfile.Clean(text)
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type != "CERTIFICATE" { // the operator may believe that a list of revoked certificates counts
@@ -87,7 +92,10 @@ func (t *Tokens) AskForCertificates(server *tls.Config) {
 	}
 	plain := server.Clone()
 	server.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
-		cas := t.awaitRewrite(ByCertificate).clientCAs // a failed handshake is final for some clients
+		t.awaitRewrite(ByCertificate) // a failed handshake is final for some clients
+		t.mu.Lock()
+		cas := t.clientCAs
+		t.mu.Unlock()
 		if cas == nil {
 			return nil, nil
 		}

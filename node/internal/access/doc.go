@@ -21,6 +21,8 @@
 // A client's secret, token or certificate is checked once, and becomes a [Proof]. [Tokens.Lookup] finds the proof's
 // line again for each request, so all three are revoked in the same way.
 //
+// The cluster keeps users too (package users). A node gets them as a [Directory], which overrides its file.
+//
 // A role can be limited to kinds, as "caller:cart,order" is, and "+states" lets it read their
 // states: see [Role.With] and [Role.Permits]. A role such as "keys:jobs/,locks/" is limited to the
 // configuration keys and locks with these prefixes: see [KeyRole].

@@ -123,13 +123,12 @@ func oauthKey(issuer, claim, subject string) key {
 	return subjectKey(ByOAuth, issuer, subject)
 }
 
-// CheckIssuer returns an error unless lines can name an issuer. t may be nil.
-func (t *Tokens) CheckIssuer(url string) error {
+// Issuer returns the options of an issuer, or an error if no credential can name it. t may be nil.
+func (t *Tokens) Issuer(url string) (oauth.Issuer, error) {
 	var lines issuerLines
 	if t != nil {
 		table, _ := t.current(key{})
 		lines = table.issuerLines
 	}
-	_, err := lines.find(url)
-	return err
+	return lines.find(url)
 }

@@ -17,9 +17,9 @@ import (
 // and to the client.
 var (
 	ErrUnknownToken       = errors.New(`the token is missing or wrong: "rivven-node access create" makes one`)
-	ErrForeignIssuer      = errors.New("no line of the token file names the token's issuer")
-	ErrNoLine             = errors.New("no line of the token file names this subject together with its CA or issuer")
-	ErrForeignCertificate = errors.New("no CA of the token file has issued the client's certificate")
+	ErrForeignIssuer      = errors.New("no user has the token's issuer")
+	ErrNoLine             = errors.New("no user has this subject together with its CA or issuer")
+	ErrForeignCertificate = errors.New("no user's CA has issued the client's certificate")
 	ErrCertificateExpired = errors.New("the client's certificate or its CA has expired, or isn't valid yet")
 	ErrCertificateUsage   = errors.New("the client's certificate lacks the extended key usage clientAuth")
 )
@@ -50,7 +50,7 @@ func (t *Tokens) FollowIssuers(verifier *oauth.Verifier) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.verifier = verifier
-	verifier.Follow(t.table.issuers)
+	verifier.Follow(t.issuers)
 }
 
 // Outages returns the issuers of the file whose keys can't be fetched. The node calls it regularly after FollowIssuers,
@@ -60,7 +60,7 @@ func (t *Tokens) Outages() []oauth.Outage {
 	defer t.mu.Unlock()
 	t.refresh()
 	if t.removed.timeLeftFor(ByOAuth) <= 0 {
-		t.verifier.KeepOnly(t.table.issuers)
+		t.verifier.KeepOnly(t.issuers)
 	}
 	return t.verifier.Outages()
 }

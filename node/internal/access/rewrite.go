@@ -50,16 +50,15 @@ func (r *removals) timeLeftFor(method Method) (left time.Duration) {
 	return left
 }
 
-// awaitRewrite returns the valid lines once none with a method may still come back.
-func (t *Tokens) awaitRewrite(method Method) *table {
+// awaitRewrite returns once no line with a method may still come back.
+func (t *Tokens) awaitRewrite(method Method) {
 	for waited := time.Duration(0); ; waited += rewritePoll {
 		t.mu.Lock()
 		t.refresh()
-		valid := t.table
 		mayReturn := t.removed.timeLeftFor(method) > 0
 		t.mu.Unlock()
 		if !mayReturn || waited >= rewriteTime {
-			return valid
+			return
 		}
 		time.Sleep(rewritePoll)
 	}

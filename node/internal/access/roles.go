@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/hupe1980/rivven-cluster/internal/text/lazyregexp"
 )
@@ -88,7 +89,11 @@ func (r Role) split() (base Role, states bool, kinds []string) {
 	return Role(head), states, kinds
 }
 
-func (r Role) check() error {
+// Check returns an error unless the role could stand in a token file.
+func (r Role) Check() error {
+	if strings.ContainsFunc(string(r), unicode.IsSpace) {
+		return errors.New("a role has no spaces: write %20 for one in a name")
+	}
 	if lists, isKafka := strings.CutPrefix(string(r), kafkaRole); isKafka {
 		return checkKafka(lists)
 	}

@@ -41,8 +41,7 @@ type table struct {
 	issuerLines issuerLines
 	// issuers are those that the entries name.
 	issuers []oauth.Issuer
-	// clientCAs is nil if no line names a certificate.
-	clientCAs *x509.CertPool
+	cas     []*x509.Certificate
 }
 
 func readFile(path string) ([]byte, fs.FileMode, error) {
@@ -153,10 +152,9 @@ func (t *table) add(e entry) {
 		t.issuers = append(t.issuers, e.issuer)
 	}
 	for _, ca := range e.cas {
-		if t.clientCAs == nil {
-			t.clientCAs = x509.NewCertPool()
+		if !slices.Contains(t.cas, ca) {
+			t.cas = append(t.cas, ca)
 		}
-		t.clientCAs.AddCert(ca)
 	}
 }
 
@@ -192,7 +190,7 @@ func parsePrincipal(line tokenLine) (Principal, error) {
 			"where a role has no spaces, as in %s", words, certificateForm, oauthForm, kafkaRoleExample)
 	}
 	p := Principal{Name: line.words[1], Role: Role(line.words[0])}
-	return p, cmp.Or(p.Role.check(), CheckName(p.Name))
+	return p, cmp.Or(p.Role.Check(), CheckName(p.Name))
 }
 
 func parseCredential(line tokenLine) (e entry, err error) {

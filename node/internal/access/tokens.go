@@ -3,12 +3,14 @@ package access
 import (
 	"crypto/rand"
 	"crypto/sha256"
+	"crypto/x509"
 	"encoding/base64"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/text/lazyregexp"
@@ -18,7 +20,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/internal/access/oauth"
 )
 
-// Principal is a user or program that has a line in the token file.
+// Principal is a user or program with a credential.
 type Principal struct {
 	Name string
 	Role Role
@@ -52,18 +54,30 @@ func CheckName(name string) error {
 
 // NewToken returns a random token, and the line of a token file that accepts it. The line contains only the hash of the token.
 func NewToken(p Principal) (token, line string) {
+	token, hash := NewSecret()
+	return token, fmt.Sprintf("%s %s %s", p.Role, p.Name, hash)
+}
+
+// NewSecret returns a random token, and its hash as a line has it.
+func NewSecret() (token, hash string) {
 	var secret [32]byte
 	_, _ = rand.Read(secret[:]) // it never fails
 	token = "rivven_" + base64.RawURLEncoding.EncodeToString(secret[:])
-	hash := sha256.Sum256([]byte(token))
-	return token, fmt.Sprintf("%s %s %s%x", p.Role, p.Name, hashPrefix, hash)
+	return token, fmt.Sprintf("%s%x", hashPrefix, sha256.Sum256([]byte(token)))
 }
 
-// Tokens are the tokens in a file. They are safe for concurrent use.
+// Tokens are the credentials that a node accepts: those of the cluster's users, and those in its token file. They are
+// safe for concurrent use.
 type Tokens struct {
-	path     string
-	log      *zap.Logger
-	refusals refusalLog
+	path      string // empty if the node has no file
+	log       *zap.Logger
+	refusals  refusalLog
+	forbidden refusedUsers
+	meter     rateMeter
+
+	// directory is never nil. It changes under mu. caughtUp and trusted are closed when its doubts end.
+	directory         atomic.Pointer[Directory]
+	caughtUp, trusted chan struct{}
 
 	mu      sync.Mutex
 	table   *table      // it is never nil, and is replaced as a whole
@@ -78,13 +92,24 @@ type Tokens struct {
 	casSeenAt time.Time
 	// verifier is nil until FollowIssuers.
 	verifier *oauth.Verifier
+	// issuers and clientCAs are those of the file and of the directory. clientCAs is nil if there are none.
+	issuers   []oauth.Issuer
+	clientCAs *x509.CertPool
 }
 
 // OpenTokens reads a token file, whose later changes take effect with the next request. The result can be used even
 // with an error, which is that of [Tokens.Fault].
 func OpenTokens(path string, log *zap.Logger) (*Tokens, error) {
-	t := &Tokens{path: path, log: log, table: &table{}}
+	t := WithoutFile(log)
+	t.path = path
 	return t, t.Reload()
+}
+
+// WithoutFile returns the tokens of a node that has no token file.
+func WithoutFile(log *zap.Logger) *Tokens {
+	t := &Tokens{log: log, table: &table{}}
+	t.directory.Store(&Directory{})
+	return t
 }
 
 // IsUnreadable reports whether a fault means that the file's content is unknown. A node doesn't start with such a file.
@@ -109,6 +134,9 @@ func (t *Tokens) Fault() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.refresh()
+	if errors.Is(t.fault, ErrNoTokens) && t.directory.Load().IsInUse {
+		return nil
+	}
 	return t.fault
 }
 
@@ -139,17 +167,44 @@ func (t *Tokens) load() (err error) {
 func (t *Tokens) replace(next *table) {
 	t.removed.note(t.table, next)
 	t.table = next
-	if t.verifier != nil {
-		t.verifier.Follow(next.issuers)
-	}
+	t.trustAuthorities()
 }
 
 // Authenticate returns the principal who was given a secret token.
 func (t *Tokens) Authenticate(token string) (Principal, bool) { return t.Lookup(Secret(token)) }
 
-// Lookup returns the principal whose line a proof matches now, whether or not the proof has expired. If that line has
-// just gone from the file, the file may be half written, so Lookup waits up to 750 ms for the line to come back.
+// Lookup returns the principal whom a proof matches now, whether or not the proof has expired. While there is a
+// [Tokens.Doubt], it finds only the admins of the file that the cluster isn't known to have revoked or demoted.
 func (t *Tokens) Lookup(p Proof) (Principal, bool) {
+	d := t.directory.Load()
+	principal, ok := t.lookupIn(d, p)
+	if d.Doubt == nil {
+		return principal, ok
+	}
+	if inFile, _ := t.lookupLine(p); inFile.Role != Admin || principal.Role != Admin {
+		return Principal{}, false
+	}
+	return principal, true
+}
+
+// LookupDespiteDoubt may find a principal whose revocation the node has missed.
+func (t *Tokens) LookupDespiteDoubt(p Proof) (Principal, bool) {
+	return t.lookupIn(t.directory.Load(), p)
+}
+
+func (t *Tokens) lookupIn(d *Directory, p Proof) (Principal, bool) {
+	if principal, isDecided := d.decide(p.key); isDecided {
+		return principal, principal.Role != ""
+	}
+	principal, hasLine := t.lookupLine(p)
+	if !hasLine || d.closedNames[principal.Name] {
+		return Principal{}, false
+	}
+	return principal, true
+}
+
+// lookupLine waits up to 750 ms for a line that has just gone from the file, which may be half written.
+func (t *Tokens) lookupLine(p Proof) (Principal, bool) {
 	for {
 		table, left := t.current(p.key)
 		principal, ok := table.byKey[p.key]
@@ -170,9 +225,9 @@ func (t *Tokens) Principals() (principals []Principal) {
 }
 
 // Fingerprint is equal for two files that give the same tokens and subjects the same names and roles, whatever their
-// order, their comments and the paths of their CAs. It is 0 only if t is nil.
+// order, their comments and the paths of their CAs. It is 0 only if there is no file. t may be nil.
 func (t *Tokens) Fingerprint() (sum uint64) {
-	if t == nil {
+	if t == nil || t.path == "" {
 		return 0
 	}
 	table, _ := t.current(key{})
@@ -201,6 +256,9 @@ const faultRetry = time.Second
 
 // refresh reads the file again if it or one of its CAs has changed.
 func (t *Tokens) refresh() {
+	if t.path == "" {
+		return
+	}
 	info, err := os.Stat(t.path)
 	if err != nil {
 		info = nil

@@ -31,17 +31,24 @@ func Size(c client.ConfigEvent) int { return overhead + len(c.Key) + len(c.Value
 // Record adds the changes of an applied command to a history, and returns them.
 func Record(log Log, m *consensus.Applied) (changes []client.ConfigEvent) {
 	state, ok := m.State.(metadata.State)
-	if !ok || m.Err != nil || len(state.Changes().Keys) == 0 {
+	if !ok || m.Err != nil {
 		log.Skip(m.Entry.Index)
 		return nil
 	}
 	size := 0
 	for _, c := range state.Changes().Keys {
+		if isHidden(c.Entry.GetKey()) {
+			continue
+		}
 		change := client.ConfigEvent{Type: client.ConfigPut, Key: c.Entry.GetKey(), Value: c.Entry.GetValue(), Revision: c.Entry.GetRevision(), Lease: c.Entry.GetLease()}
 		if c.Deleted {
 			change.Type = client.ConfigDelete
 		}
 		changes, size = append(changes, change), size+Size(change)
+	}
+	if len(changes) == 0 {
+		log.Skip(m.Entry.Index)
+		return nil
 	}
 	log.Append(m.Entry.Index, changes, size)
 	return changes

@@ -2,12 +2,23 @@ package configkeys
 
 import (
 	"context"
+	"strings"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/node/coord"
 	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordapi"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
+
+// HiddenPrefix begins the keys with the cluster's users. They contain hashes of tokens, so readers and histories leave
+// them out.
+const HiddenPrefix = actors.ReservedPrefix + "access/"
+
+// afterHidden is greater than all hidden keys, and less than all later ones that can be written.
+const afterHidden = actors.ReservedPrefix + "access0"
+
+func isHidden(key string) bool { return strings.HasPrefix(key, HiddenPrefix) }
 
 // A Reader reads keys with a function that has the metadata group answer a query. Its methods return
 // the errors of that function. With stale they read from the node's own replica.
@@ -15,6 +26,9 @@ type Reader func(context.Context, *consensus.Query) (*consensus.Answer, error)
 
 // Get returns a key. The group refuses one that doesn't exist.
 func (read Reader) Get(ctx context.Context, key string, stale bool) (coord.Entry, error) {
+	if isHidden(key) {
+		key = afterHidden // it doesn't exist
+	}
 	answer, err := read(ctx, &consensus.Query{Request: consensus.Pack(&metadata.GetConfig{Key: key}), Stale: stale})
 	if err != nil {
 		return coord.Entry{}, err
@@ -32,7 +46,12 @@ func (read Reader) List(ctx context.Context, q *metadata.ListConfig, stale bool)
 	list, err := consensus.Reply[*metadata.ConfigList](answer, nil)
 	page := coordapi.Page[coord.Entry]{More: list.GetMore(), Revision: answer.GetIndex()}
 	for _, e := range list.GetEntries() {
-		page.Entries = append(page.Entries, entryOf(e))
+		if !isHidden(e.GetKey()) {
+			page.Entries = append(page.Entries, entryOf(e))
+		}
+	}
+	if page.More && len(page.Entries) == 0 { // callers continue after the last key of a page
+		return read.List(ctx, &metadata.ListConfig{Prefix: q.GetPrefix(), After: afterHidden, Limit: q.GetLimit()}, stale)
 	}
 	return page, err
 }

@@ -82,6 +82,11 @@ func (o *Connection) accessFlags(c *cobra.Command) {
 	f.StringVar(&o.tokenFile, "token-file", os.Getenv(tokenFileVariable), "file that holds the bearer token; "+tokenFileVariable+"\nsets another default, "+tokenVariable+" the token itself")
 }
 
+// NamesServer reports whether a flag or the environment names a node, so that the default isn't used.
+func (o *Connection) NamesServer(c *cobra.Command) bool {
+	return c.Flags().Changed("server") || os.Getenv(serverVariable) != ""
+}
+
 // Servers returns the addresses of the nodes.
 func (o *Connection) Servers() []string { return o.servers }
 

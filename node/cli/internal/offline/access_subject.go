@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/internal/text/keyfile"
+	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/access"
 	"github.com/hupe1980/rivven-cluster/node/internal/access/certsubject"
 	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
@@ -25,29 +26,48 @@ func (s *subjectFlags) addTo(c *cobra.Command) {
 	f := c.Flags()
 	f.StringVar(&s.issuer, "issuer", "", "accept OAuth tokens of the issuer with this `URL`")
 	f.StringVar(&s.clientCA, "client-ca", "",
-		"accept certificates of the CAs in this PEM `file`,\nwhich each node needs too")
+		"accept certificates of the CAs in this PEM `file`")
 	f.StringVar(&s.subject, "subject", "", "the `subject` of those tokens or certificates")
 	f.StringVar(&s.subjectOf, "subject-of", "", "take the subject from the certificate in this `file`")
 }
 
-// lineFor returns a line for a token file, whose path may be empty. It returns a token only if no flag is set.
-func (s *subjectFlags) lineFor(p access.Principal, tokenFile string) (token, line string, err error) {
-	subject := access.Subject{Method: access.ByOAuth, Authority: s.issuer, Name: s.subject}
+// resolve needs at least one flag. The authority of a certificate's subject is the path as it was typed.
+func (s *subjectFlags) resolve() (subject access.Subject, err error) {
 	switch {
-	case *s == subjectFlags{}:
+	case (s.issuer == "") == (s.clientCA == ""):
+		return subject, errors.New("say who vouches for the subject, with either --issuer or --client-ca")
+	case s.issuer != "" && (s.subject == "" || s.subjectOf != ""):
+		return subject, errors.New("--issuer needs --subject, and doesn't take --subject-of")
+	case (s.subject == "") == (s.subjectOf == ""):
+		return subject, errors.New("--client-ca needs either --subject or --subject-of")
+	case s.issuer != "":
+		return access.Subject{Method: access.ByOAuth, Authority: s.issuer, Name: s.subject}, nil
+	}
+	subject = access.Subject{Method: access.ByCertificate, Authority: s.clientCA, Name: s.subject}
+	if _, err := access.ReadCAs(s.clientCA); err != nil {
+		return subject, err
+	}
+	if s.subjectOf != "" {
+		subject.Name, err = readSubject(s.subjectOf)
+	}
+	return subject, err
+}
+
+// lineFor returns a line for a token file, whose path may be empty. It returns a token only if no flag is set.
+func (s *subjectFlags) lineFor(p access.Principal, tokenFile string) (token, line string, _ error) {
+	if *s == (subjectFlags{}) {
 		token, line = access.NewToken(p)
 		return token, line, nil
-	case (s.issuer == "") == (s.clientCA == ""):
-		err = errors.New("say who vouches for the subject, with either --issuer or --client-ca")
-	case s.issuer != "" && (s.subject == "" || s.subjectOf != ""):
-		err = errors.New("--issuer needs --subject, and doesn't take --subject-of")
-	case (s.subject == "") == (s.subjectOf == ""):
-		err = errors.New("--client-ca needs either --subject or --subject-of")
-	case s.clientCA != "":
-		subject, err = s.certificateSubject(tokenFile)
-	default:
+	}
+	subject, err := s.resolve()
+	if err != nil {
+		return "", "", err
+	}
+	if subject.Method == access.ByOAuth {
 		tokens, _ := access.OpenTokens(tokenFile, zap.NewNop()) // only its lines about issuers matter
-		err = tokens.CheckIssuer(s.issuer)
+		_, err = tokens.Issuer(s.issuer)
+	} else {
+		subject.Authority, err = pathFrom(tokenFile, s.clientCA)
 	}
 	if err != nil {
 		return "", "", err
@@ -56,18 +76,20 @@ func (s *subjectFlags) lineFor(p access.Principal, tokenFile string) (token, lin
 	return "", line, err
 }
 
-func (s *subjectFlags) certificateSubject(tokenFile string) (_ access.Subject, err error) {
-	subject := access.Subject{Method: access.ByCertificate, Name: s.subject}
-	if _, err := access.ReadCAs(s.clientCA); err != nil {
-		return subject, err
+// credential returns one for the cluster, which makes a token if no flag is set.
+func (s *subjectFlags) credential(role access.Role) (client.NewCredential, error) {
+	c := client.NewCredential{Role: string(role), Issuer: s.issuer}
+	if *s == (subjectFlags{}) {
+		return c, nil
 	}
-	if s.subjectOf != "" {
-		if subject.Name, err = readSubject(s.subjectOf); err != nil {
-			return subject, err
-		}
+	subject, err := s.resolve()
+	c.Subject = subject.Name
+	if err == nil && s.clientCA != "" {
+		var cas []*x509.Certificate
+		cas, err = access.ReadCAs(s.clientCA)
+		c.CAs = access.EncodeCAs(cas)
 	}
-	subject.Authority, err = pathFrom(tokenFile, s.clientCA)
-	return subject, err
+	return c, err
 }
 
 // pathFrom returns the path of a CA for a line. It is relative if the CA is in or below the token file's folder, so

@@ -298,6 +298,10 @@ func (a program) printNewCluster(f *recovery.NewCluster, t recovery.Target, warn
 		if len(f.Missing) > 0 {
 			b.WriteString("missing partitions don't answer until they are repaired: once the cluster runs, see \"repair plan\"\n")
 		}
+		if f.Unconfirmed != nil {
+			fmt.Fprintf(b, "the users are back as they were, even if they were revoked or rotated since: %v\n", f.Unconfirmed.Users)
+			b.WriteString("only the admins of token files are served until you run \"access confirm\", or \"access confirm --config FILE\" now\n")
+		}
 		b.WriteString("warning: keys and runs that were erased after this data was written are back: erase them again once the cluster runs\n")
 		if slices.ContainsFunc(f.Groups, isOfLedger) {
 			b.WriteString(saved.LedgerWarning)

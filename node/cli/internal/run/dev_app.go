@@ -12,8 +12,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/access/localsecret"
+	"github.com/hupe1980/rivven-cluster/node/internal/access/localuser"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
@@ -98,9 +101,22 @@ func (c *cluster) addresses() string {
 	return b.String()
 }
 
+// consoleLink has the local secret if the system may not tell the node whose browser is calling.
+func consoleLink(address string, cfg node.Config) string {
+	link := "http://" + address
+	if cfg.Admin.TokenFile != "" || localuser.IsReliable() {
+		return link
+	}
+	secrets, err := localsecret.Open(cfg.DataDir)
+	if err != nil { // the node has logged that
+		return link
+	}
+	return link + "/#token=" + secrets.Lasting
+}
+
 // addresses returns the end of the line that names a node.
 func (g *generation) addresses() string {
-	console := "  console: http://" + g.AdminAddress()
+	console := "  console: " + consoleLink(g.AdminAddress(), g.Config())
 	advertised := g.Config().Kafka
 	if advertised.SecondAdvertise != "" {
 		console = "  mapped: " + advertised.SecondAdvertise + console

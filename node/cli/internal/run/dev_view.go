@@ -131,7 +131,8 @@ func (c *cluster) render(a program, v clusterView, width int) (body, footer stri
 	if width > 0 && v.visits > 0 { // only in the live table, because it changes all the time
 		fmt.Fprintf(&b, "\npage home was visited %d times\n", v.visits)
 	}
-	return b.String(), fmt.Sprintf("console: http://%s  stop: Ctrl-C  state: %s", c.admin[1], c.options.dataDir)
+	link := consoleLink(c.admin[1], c.nodes[0].config)
+	return b.String(), fmt.Sprintf("console: %s  stop: Ctrl-C  state: %s", link, c.options.dataDir)
 }
 
 // changeLog writes a view whenever it differs from the one before in more than indexes, which rise all the time.

@@ -2,7 +2,8 @@
 // serves only its own user and root, because they could read its files anyway.
 //
 // Linux answers for a single connection. macOS, FreeBSD and Windows only list all connections of the machine. (FreeBSD
-// has a direct question too, but only for root.) Other systems, and some sandboxes, don't tell at all.
+// has a direct question too, but only for root.) Other systems, and some sandboxes, don't tell at all. Their clients
+// need package localsecret.
 package localuser
 
 import (
@@ -10,6 +11,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"runtime"
 	"sync"
 	"syscall"
 )
@@ -29,36 +31,43 @@ var errNotFound = errors.New("no process of this machine has its other end")
 // A lookup returns the owner of the socket that has the address own, and is connected to peer.
 type lookup func(own, peer netip.AddrPort) (User, error)
 
+// ErrUnknown means that the system doesn't tell who is calling. The client has to show the local secret then.
+var ErrUnknown = errors.New("the user of this connection is unknown")
+
 // Check returns the user at the other end of a connection that this process has accepted. It fails unless that user is
-// trusted. It admits everybody if the system doesn't tell, or if the connection isn't TCP.
-func Check(local, remote net.Addr) (User, error) {
+// known and trusted. It admits everybody only if the connection isn't TCP.
+func Check(local, remote net.Addr) (User, error) { return system.check(local, remote) }
+
+func (c *chooser) check(local, remote net.Addr) (user User, _ error) {
 	server, isTCP := local.(*net.TCPAddr)
 	client, isClientTCP := remote.(*net.TCPAddr)
 	if !isTCP || !isClientTCP {
 		return User{}, nil
 	}
-	find, err := system.choose()
-	if err == nil && find == nil {
-		return User{}, nil
-	}
-	var user User
-	if err == nil {
+	find, err := c.choose()
+	switch {
+	case err != nil:
+	case find == nil:
+		err = errors.New("this system doesn't tell")
+	default:
 		user, err = find(plain(client), plain(server))
 	}
 	const rule = "without tokens, a node serves only its own user and root"
 	switch {
 	case err != nil:
-		return User{}, fmt.Errorf("%s, and the user of this connection is unknown: %w: set admin.token_file", rule, err)
+		return User{}, fmt.Errorf("%s, and %w: %w: send the content of that user's file rivven/local.token as the token "+
+			"or the password, or set admin.token_file", rule, ErrUnknown, err)
 	case !user.IsTrusted:
 		return user, fmt.Errorf("%s, not user %s: use sudo, or set admin.token_file", rule, user.Name)
 	}
 	return user, nil
 }
 
-// AdmitsEverybody reports whether the system doesn't tell who is calling.
-func AdmitsEverybody() bool {
-	find, err := system.choose()
-	return find == nil && err == nil
+// IsReliable reports whether the system is known to name the user of every local connection. The trial of a lookup
+// shows that only on Linux. macOS 27 passes it, but shows a process only its own sockets.
+func IsReliable() bool {
+	find, _ := system.choose()
+	return find != nil && runtime.GOOS == "linux"
 }
 
 // plain returns an address without a zone, and an IPv4 address in its own form.
@@ -68,7 +77,7 @@ func plain(a *net.TCPAddr) netip.AddrPort {
 }
 
 // chooser finds out once which lookup works here, by trying each on a connection of its own. A client's connection
-// wouldn't do, because the client could make the trial fail, and so get everybody admitted.
+// wouldn't do, because the client could make the trial fail, and so lock the others out.
 type chooser struct {
 	candidates []lookup
 

@@ -50,7 +50,7 @@ func TestTheSystemNamesTheOwnUser(t *testing.T) {
 		t.Run(address, func(t *testing.T) {
 			_, accepted := connect(t, address, new(net.Dialer).DialContext)
 			user, err := Check(accepted.LocalAddr(), accepted.RemoteAddr())
-			if err != nil || !user.IsTrusted || user.Name == "" || AdmitsEverybody() {
+			if err != nil || !user.IsTrusted || user.Name == "" {
 				t.Errorf("got %+v, %v", user, err)
 			}
 			if _, err := Check(accepted.LocalAddr(), &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 1}); err == nil {
@@ -80,6 +80,13 @@ func TestAShortageDoesNotAdmitEverybody(t *testing.T) {
 	}
 	if find, err := (&chooser{candidates: []lookup{forbidden}}).choose(); find != nil || err != nil {
 		t.Errorf("a system that doesn't tell has a lookup: %t, with %v", find != nil, err)
+	}
+}
+
+func TestASystemThatDoesNotTellAdmitsNobody(t *testing.T) {
+	_, accepted := connect(t, "127.0.0.1:0", new(net.Dialer).DialContext)
+	if _, err := (&chooser{}).check(accepted.LocalAddr(), accepted.RemoteAddr()); !errors.Is(err, ErrUnknown) {
+		t.Errorf("got %v", err)
 	}
 }
 

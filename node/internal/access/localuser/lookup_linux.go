@@ -91,7 +91,7 @@ func askKernel(own, peer netip.AddrPort) (User, error) {
 	if answer.ID.PeerPort != request.ID.PeerPort || answer.Inode == 0 {
 		return User{}, errNotFound
 	}
-	return userWithID(answer.User), nil
+	return linuxUser(answer.User), nil
 }
 
 // exchange never waits, because the kernel has queued its answer by the time that sending returns.
@@ -154,7 +154,7 @@ func scanTable(table io.Reader, own, peer string) (User, error) {
 		if err != nil {
 			return User{}, err
 		}
-		return userWithID(uint32(id)), nil
+		return linuxUser(uint32(id)), nil
 	}
 	if err := lines.Err(); err != nil {
 		return User{}, err

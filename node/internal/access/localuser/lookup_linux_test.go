@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -81,6 +82,24 @@ func TestAnIPv6SocketIsFoundByItsIPv4Address(t *testing.T) {
 			t.Errorf("got %+v, %v", user, err)
 		}
 	})
+}
+
+func TestTheIDOfUnmappedUsersIsNeverTrusted(t *testing.T) {
+	for mapping, want := range map[string]string{
+		"         0          0 4294967295\n": "",
+		"     65534       1000          1\n": "65534",
+		"":                                   "65534",
+	} {
+		if got := unmappedIDOf(mapping, "65534\n"); got != want {
+			t.Errorf("with the mapping %q the id is %q, want %q", mapping, got, want)
+		}
+	}
+	before := unmappedID
+	defer func() { unmappedID = before }()
+	unmappedID = func() string { return strconv.Itoa(os.Geteuid()) }
+	if user := linuxUser(uint32(os.Geteuid())); user.IsTrusted {
+		t.Errorf("got %+v", user)
+	}
 }
 
 func FuzzProcTable(f *testing.F) {

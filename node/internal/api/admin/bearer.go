@@ -15,6 +15,8 @@ import (
 type bearer struct {
 	proof   access.Proof
 	refusal error
+	// doubt is that of the node before the check. A refusal may be due to it.
+	doubt error
 }
 
 type bearerKey struct{}
@@ -27,10 +29,13 @@ func (s *Server) checkBearer(next http.Handler) http.Handler {
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var b bearer
-		if scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "bearer") {
+		scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+		s.awaitUsers(r, token)
+		b.doubt = s.cfg.Tokens.Doubt()
+		if strings.EqualFold(scheme, "bearer") {
 			b.proof, b.refusal = s.cfg.Tokens.Bearer(r.Context(), token)
 		}
-		if b.refusal != nil {
+		if b.refusal != nil && b.doubt == nil && s.cfg.Tokens.AreRequired() {
 			s.cfg.Tokens.LogRefusal(s.log, r.RemoteAddr, b.proof, b.refusal)
 		}
 		next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), bearerKey{}, b)))
@@ -38,9 +43,13 @@ func (s *Server) checkBearer(next http.Handler) http.Handler {
 }
 
 // principalOf returns whom a request's token names at this moment.
-func (s *Server) principalOf(r *http.Request) (access.Principal, *client.Error) {
+func (s *Server) principalOf(r *http.Request, needed need) (access.Principal, *client.Error) {
 	b, _ := r.Context().Value(bearerKey{}).(bearer)
-	switch {
+	switch doubt := s.cfg.Tokens.Doubt(); {
+	case doubt != nil:
+		return s.principalDespite(doubt, r, needed)
+	case b.refusal != nil && b.doubt != nil:
+		return access.Principal{}, &client.Error{Code: client.CodeUnavailable, Message: b.doubt.Error()}
 	case errors.Is(b.refusal, oauth.ErrIssuerDown): // another node may know the key
 		return access.Principal{}, &client.Error{Code: client.CodeUnavailable, Message: b.refusal.Error()}
 	case b.refusal != nil:

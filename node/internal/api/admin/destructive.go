@@ -74,7 +74,7 @@ func (s *Server) logPrefixDeletion(r *http.Request, err error) {
 }
 
 func (s *Server) senderOf(r *http.Request) string {
-	if s.cfg.Tokens != nil {
+	if s.cfg.Tokens.AreRequired() {
 		principal, _ := s.identify(r, need{role: access.Admin}) // it names a token that has another role, too
 		return destructive.Client(principal.Name, "")
 	}

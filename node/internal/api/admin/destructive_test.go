@@ -11,7 +11,6 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/hupe1980/rivven-cluster/node/client"
-	"github.com/hupe1980/rivven-cluster/node/internal/access/localuser"
 	"github.com/hupe1980/rivven-cluster/node/internal/api/admin"
 	"github.com/hupe1980/rivven-cluster/node/internal/api/operation"
 )
@@ -20,9 +19,6 @@ func TestDestructiveRoutesAreLoggedWithoutKeys(t *testing.T) {
 	core, logged := observer.New(zap.InfoLevel)
 	w := newWorld(t, func(c *admin.Config) { c.Log = zap.New(core) })
 	by := "by:user "
-	if localuser.AdmitsEverybody() {
-		by = "by:anonymous"
-	}
 	// These end a state or an app's own entry, and lose nothing else.
 	harmlessDeletions := []string{"/drain", "/blocked/{node}", "/pause", "/override", "/pin", "/move", "{key...}", "{name...}", "/leases/{id}"}
 	fill := strings.NewReplacer("{name}", "x", "{key}", "s3cret", "{node}", "7", "{partition}", "0", "{group}", "x", "{consumer}", "x", "{index}", "x")

@@ -398,6 +398,7 @@ func TestServerMatchesOpenAPI(t *testing.T) {
 	exchangeWithConsumers(t, judge)
 	exchangeWithKafkaGroups(t, judge)
 	exchangeUnderDev(t, judge)
+	exchangeWithUsers(t, judge)
 	locked := newWorld(t, withTokens(t, "s3cret"))
 	full := newWorld(t, func(c *admin.Config) { c.MaxRequests = 1 })
 	release := full.occupy(t)

@@ -86,7 +86,7 @@ func (s *Server) authorize(next http.Handler) http.Handler {
 		if s.cfg.Audit != nil {
 			record = access.Record{Time: time.Now(), Principal: principal.Name, Role: principal.Role, Remote: r.RemoteAddr, Method: r.Method, Path: s.auditedPath(r)}
 		}
-		if s.cfg.Tokens != nil && needed.scoped {
+		if principal.Name != "" && needed.scoped {
 			r = withScope(r, principal)
 		}
 		if principal.Role.IsTeam() {
@@ -95,9 +95,9 @@ func (s *Server) authorize(next http.Handler) http.Handler {
 		if needed.permission == access.Call && principal.Name != "" {
 			r = r.WithContext(callctx.WithPrincipal(r.Context(), principal.Name))
 		}
-		serve := next
+		serve := s.withinRate(next, principal.Name, needed.records)
 		if s.cfg.Tokens != nil && needed.revocable {
-			serve = s.untilRevoked(next)
+			serve = s.untilRevoked(serve)
 		}
 		if principal.Role.IsTeam() {
 			serve = s.withinShare(serve)
@@ -106,6 +106,7 @@ func (s *Server) authorize(next http.Handler) http.Handler {
 		case refusal != nil:
 			record.Result = string(refusal.Code)
 			s.cfg.Audit.WriteRefusal(record)
+			s.cfg.Tokens.NoteForbidden(principal.Name, s.routeOf(r))
 			if refusal.Code == client.CodeUnauthorized {
 				w.Header().Set("WWW-Authenticate", `Bearer realm="rivven"`)
 			}
@@ -116,6 +117,14 @@ func (s *Server) authorize(next http.Handler) http.Handler {
 			serve.ServeHTTP(w, r)
 		}
 	})
+}
+
+// routeOf names a request without its keys.
+func (s *Server) routeOf(r *http.Request) string {
+	if found := s.router.find(r); found.Spec != nil {
+		return found.Route
+	}
+	return "an unknown route"
 }
 
 // tokenCheckInterval and the longest wait of [access.Tokens.Lookup] add up to a second.
@@ -255,22 +264,19 @@ func roleWithoutRoute(r *http.Request) access.Role {
 
 // identify returns who sent a request, or why the request is refused.
 func (s *Server) identify(r *http.Request, needed need) (access.Principal, *client.Error) {
-	if s.cfg.Tokens == nil {
+	if !s.cfg.Tokens.AreRequired() {
 		if !s.ownHost(r.Host) {
 			return access.Principal{}, &client.Error{Code: client.CodeForbidden, Message: fmt.Sprintf("host %.260q is not a name of this server: use its IP address, or set a token", r.Host)}
 		}
 		if needed == (need{}) || needed.isProbe {
 			return access.Principal{}, nil
 		}
-		if _, err := localUserOf(r); err != nil {
-			return access.Principal{}, &client.Error{Code: client.CodeForbidden, Message: err.Error()}
-		}
-		return access.Principal{}, nil
+		return access.Principal{}, s.checkLocalUser(r)
 	}
 	if needed == (need{}) {
 		return access.Principal{}, nil
 	}
-	principal, refusal := s.principalOf(r)
+	principal, refusal := s.principalOf(r, needed)
 	switch lacking := needed.lacking(principal.Role); {
 	case refusal != nil:
 		return access.Principal{}, refusal

@@ -2,11 +2,14 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"net"
 	"net/http"
 	"net/netip"
+	"strings"
 	"sync"
 
+	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/access/localuser"
 )
 
@@ -19,6 +22,20 @@ type userCheck func() (localuser.User, error)
 func rememberUser(ctx context.Context, conn net.Conn) context.Context {
 	check := sync.OnceValues(func() (localuser.User, error) { return localuser.Check(conn.LocalAddr(), conn.RemoteAddr()) })
 	return context.WithValue(ctx, localUserKey{}, userCheck(check))
+}
+
+// checkLocalUser answers 401 if a token would help, so that the console asks for one.
+func (s *Server) checkLocalUser(r *http.Request) *client.Error {
+	if _, token, _ := strings.Cut(r.Header.Get("Authorization"), " "); s.cfg.LocalSecrets.Accept(token) {
+		return nil
+	}
+	switch _, err := localUserOf(r); {
+	case errors.Is(err, localuser.ErrUnknown):
+		return &client.Error{Code: client.CodeUnauthorized, Message: err.Error()}
+	case err != nil:
+		return &client.Error{Code: client.CodeForbidden, Message: err.Error()}
+	}
+	return nil
 }
 
 // localUserOf returns the user of this machine who has sent a request, and an error unless that user needs no token.

@@ -3760,6 +3760,201 @@ paths:
         '422': {$ref: '#/components/responses/Error'}
         '503': {$ref: '#/components/responses/Error'}
         '504': {$ref: '#/components/responses/Error'}
+  /v1/users:
+    get:
+      operationId: listUsers
+      summary: List the users of the cluster and of this node's token file by name, without their hashes.
+      parameters:
+      - name: prefix
+        in: query
+        description: Only names with this prefix.
+        schema: {type: string, maxLength: 256}
+      - name: after
+        in: query
+        description: 'Only names after this one: the last one of the previous page.'
+        schema: {type: string, maxLength: 256}
+      - name: limit
+        in: query
+        description: The highest number of entries. A page may be shorter although further entries follow.
+        schema: {type: integer, maximum: 1000, minimum: 0}
+      responses:
+        '200':
+          description: One page.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Users'}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+        '504': {$ref: '#/components/responses/Error'}
+    put:
+      operationId: applyUsers
+      summary: Give each user that the lines name exactly their credentials and roles.
+      requestBody:
+        description: Each line needs a hash or a subject.
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/UserLines'}
+      responses:
+        '200':
+          description: A majority has stored the change, and all nodes but the lagging ones authenticate with it.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/UsersChanged'}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '409': {$ref: '#/components/responses/Error'}
+        '422': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+        '504': {$ref: '#/components/responses/Error'}
+    post:
+      operationId: createUser
+      summary: Add a user to the cluster.
+      requestBody:
+        description: The credential needs a role.
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/NewUser'}
+      responses:
+        '201':
+          description: A majority has stored the change, and all nodes but the lagging ones authenticate with it.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/UsersChanged'}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '409': {$ref: '#/components/responses/Error'}
+        '422': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+        '504': {$ref: '#/components/responses/Error'}
+  /v1/users/confirm:
+    post:
+      operationId: confirmUsers
+      summary: Let the users count after a restore or a recovery.
+      requestBody:
+        description: The users who must not come back.
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/UsersConfirmation'}
+      responses:
+        '200':
+          description: A majority has stored the change, and all nodes but the lagging ones authenticate with it.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/UsersChanged'}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '404': {$ref: '#/components/responses/Error'}
+        '409': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+        '504': {$ref: '#/components/responses/Error'}
+  /v1/users/import:
+    post:
+      operationId: importUsers
+      summary: Add the lines that the cluster lacks, and skip revoked ones.
+      requestBody:
+        description: Each line needs a hash or a subject.
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/UserLines'}
+      responses:
+        '200':
+          description: A majority has stored the change, and all nodes but the lagging ones authenticate with it.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/UsersChanged'}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '409': {$ref: '#/components/responses/Error'}
+        '422': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+        '504': {$ref: '#/components/responses/Error'}
+  /v1/users/{name}:
+    parameters:
+    - name: name
+      in: path
+      required: true
+      schema: {type: string, maxLength: 64, minLength: 1}
+    patch:
+      operationId: updateUser
+      summary: Change a user's role or rates, or add or rotate a credential.
+      requestBody:
+        description: At least one change.
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/UserUpdate'}
+      responses:
+        '200':
+          description: A majority has stored the change, and all nodes but the lagging ones authenticate with it.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/UsersChanged'}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '404': {$ref: '#/components/responses/Error'}
+        '409': {$ref: '#/components/responses/Error'}
+        '422': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+        '504': {$ref: '#/components/responses/Error'}
+    delete:
+      operationId: revokeUser
+      summary: Revoke all credentials of a name, in the cluster and in the token file of every node.
+      parameters:
+      - name: force
+        in: query
+        description: Accept a name that only another node's token file may have.
+        schema: {type: boolean}
+      responses:
+        '200':
+          description: A majority has stored the change, and all nodes but the lagging ones authenticate with it.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/UsersChanged'}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '404': {$ref: '#/components/responses/Error'}
+        '409': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+        '504': {$ref: '#/components/responses/Error'}
+  /v1/users/{name}/credentials/{id}:
+    parameters:
+    - name: name
+      in: path
+      required: true
+      schema: {type: string, maxLength: 64, minLength: 1}
+    - name: id
+      in: path
+      required: true
+      description: From the list of users.
+      schema: {type: string}
+    delete:
+      operationId: revokeCredential
+      summary: Revoke one credential, which may be a line of this node's token file.
+      responses:
+        '200':
+          description: A majority has stored the change, and all nodes but the lagging ones authenticate with it.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/UsersChanged'}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '404': {$ref: '#/components/responses/Error'}
+        '409': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+        '504': {$ref: '#/components/responses/Error'}
   /v1/watch:
     get:
       operationId: watchConfig
@@ -4138,6 +4333,17 @@ components:
       type: object
       required: [name, partitions]
       description: CreateTopic is the request for a new topic.
+    Credential:
+      properties:
+        id: {type: string}
+        role: {type: string}
+        issuer: {type: string}
+        subject: {type: string}
+        until: {type: string, format: date-time, description: '`until` is the end of a credential that was rotated.'}
+        line: {type: integer, description: '`line` is its number in the token file, if the cluster doesn''t have it.'}
+      type: object
+      required: [id, role]
+      description: Credential is one way to authenticate as a user. A token has no subject, and a certificate no issuer.
     CursorMove:
       properties:
         partition: {type: integer, minimum: 0}
@@ -4467,6 +4673,8 @@ components:
           - topic_minimum_low
           - actor_blocked
           - issuer_unreachable
+          - users_unconfirmed
+          - user_refused
         nodes:
           items: {$ref: '#/components/schemas/NodeID'}
           type: array
@@ -5295,6 +5503,16 @@ components:
       type: object
       required: [certificate]
       description: NewCertificate is a certificate to install, in DER.
+    NewCredential:
+      properties:
+        role: {type: string, description: '`role` is written as in a token file, such as admin, read-only or kafka:produce=orders.'}
+        hash: {type: string, description: '`hash` is "sha256:" and the token''s hash in hexadecimal.'}
+        cas: {type: string, description: '`cas` has certificates in PEM.'}
+        issuer: {type: string}
+        subject: {type: string}
+      additionalProperties: false
+      type: object
+      description: NewCredential has a hash, or a subject with its `cas` or its issuer. If it has neither, the node makes a token.
     NewRecord:
       properties:
         key: {type: string}
@@ -5309,6 +5527,14 @@ components:
       additionalProperties: false
       type: object
       description: NewRecord is a record to be written. A topic without log.records=true uses the key only to choose the partition, and refuses headers and tombstones.
+    NewUser:
+      properties:
+        name: {type: string}
+        credential: {$ref: '#/components/schemas/NewCredential'}
+      additionalProperties: false
+      type: object
+      required: [name, credential]
+      description: NewUser is a name with one credential, like a line of a token file.
     Next: {type: string, description: The parameter after for the next page. Absent on the last one.}
     Node:
       properties:
@@ -6544,6 +6770,77 @@ components:
       additionalProperties: false
       type: object
       description: UpdateTopic lists the settings of a topic to change. Absence keeps a setting.
+    User:
+      properties:
+        name: {type: string}
+        credentials:
+          items: {$ref: '#/components/schemas/Credential'}
+          type: array
+        produce_rate: {type: integer, minimum: 0, description: '`produce_rate` and `consume_rate` are bytes a second in the whole cluster, or 0 for no limit.'}
+        consume_rate: {type: integer, minimum: 0, description: '`produce_rate` and `consume_rate` are bytes a second in the whole cluster, or 0 for no limit.'}
+      type: object
+      required: [name, credentials]
+      description: User is a name that has credentials in the cluster, or in the token file of the node that was asked.
+    UserLines:
+      properties:
+        lines:
+          items: {$ref: '#/components/schemas/NewUser'}
+          type: array
+        prune: {type: boolean, description: '`prune` revokes the cluster''s users that have no line. An import refuses it.'}
+      additionalProperties: false
+      type: object
+      required: [lines]
+      description: UserLines has the lines of a token file.
+    UserUpdate:
+      properties:
+        role: {type: string, description: '`role` replaces that of all the user''s credentials, or of the one whose id is in `only`.'}
+        only: {type: string, description: '`role` replaces that of all the user''s credentials, or of the one whose id is in `only`.'}
+        add: {$ref: '#/components/schemas/NewCredential', description: '`add` is a further credential. Without a role, it gets that of the others.'}
+        rotate: {type: boolean, description: '`rotate` ends all other credentials after `grace_ms`, and the user''s other lines in token files at once.'}
+        grace_ms: {type: integer, minimum: 0, description: '`rotate` ends all other credentials after `grace_ms`, and the user''s other lines in token files at once.'}
+        produce_rate: {type: integer, minimum: 0, description: '`produce_rate` and `consume_rate` are bytes a second in the whole cluster. 0 removes the limit.'}
+        consume_rate: {type: integer, minimum: 0, description: '`produce_rate` and `consume_rate` are bytes a second in the whole cluster. 0 removes the limit.'}
+      additionalProperties: false
+      type: object
+      description: UserUpdate needs a role, a credential to add, or a rate.
+    Users:
+      properties:
+        users:
+          items: {$ref: '#/components/schemas/User'}
+          type: array
+          description: By name.
+        more: {type: boolean}
+        confirmed: {type: boolean, description: '`confirmed` is false after a restore or a recovery, while only the admins of token files are served.'}
+      type: object
+      required: [users, more, confirmed]
+      description: Users is a page of users.
+    UsersChanged:
+      properties:
+        token: {type: string, description: '`token` is set if the node has made one. It can''t be read again.'}
+        changed:
+          items: {type: string}
+          type: array
+          description: The names.
+        skipped:
+          items: {type: string}
+          type: array
+          description: '`skipped` has the names whose revoked lines an import has left out.'
+        lagging:
+          items: {type: integer, minimum: 0}
+          type: array
+          description: '`lagging` has the nodes that haven''t confirmed the change within five seconds, or are known to be away. All others authenticate with it. A lagging node that still runs goes on with the users that it knows.'
+      type: object
+      required: [changed]
+      description: UsersChanged is the result of a change, which a majority has stored.
+    UsersConfirmation:
+      properties:
+        revoke:
+          items: {type: string}
+          type: array
+          description: '`revoke` has the names that are revoked first.'
+      additionalProperties: false
+      type: object
+      description: UsersConfirmation lets restored users count.
     WipeStatus:
       properties:
         begun: {type: integer, minimum: 0, description: '`begun` is the number of the latest wipe, or 0. A wipe covers all erasures before its beginning.'}

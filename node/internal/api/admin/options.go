@@ -16,6 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/coord"
 	"github.com/hupe1980/rivven-cluster/node/internal/access"
+	"github.com/hupe1980/rivven-cluster/node/internal/access/localsecret"
 	"github.com/hupe1980/rivven-cluster/node/internal/api/enroll"
 	"github.com/hupe1980/rivven-cluster/node/internal/health/events"
 	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordapi"
@@ -44,11 +45,13 @@ type Config struct {
 	// Kinds are the kinds whose exposed messages and events the API serves. Optional.
 	Kinds []ringactor.Kind
 
-	// Tokens decides who may use the API. If it is nil, this process's user and root may do everything, and all
+	// Tokens decides who may use the API. If it is nil or needs no credentials, this process's user and root may do everything, and all
 	// others get only the probes and the metrics. The Host header of requests must then
 	// be an IP address, "localhost" or one of Hosts. Otherwise a web site could use a DNS name of its own to reach the API through a browser.
 	Tokens *access.Tokens
 	Hosts  []string
+	// LocalSecrets prove that a client without a token is this process's user. Optional.
+	LocalSecrets *localsecret.Secrets
 	// Audit records every request that needs the role admin or reaches the data of a kind, and every
 	// refused one. Optional.
 	Audit *access.Audit

@@ -103,7 +103,7 @@ func (s *Server) routeTable() []route {
 		writes(api.GetDebugBundle().Spec, support.getBundle),
 	}
 	table = slices.Concat(s.exposedTable(), table, s.topicTable(), s.ledgerTable(), s.coordinationTable(), s.inspectionTable())
-	table = append(table, s.recordTable()...)
+	table = slices.Concat(table, s.recordTable(), s.userTable())
 	for i, r := range table {
 		if r.Destroys {
 			r.serve = s.logged(r)

@@ -57,7 +57,7 @@ func (s scope) check(name string) error {
 
 // stillAllowed refuses a request whose token was revoked or changed while it waited.
 func (s *Server) stillAllowed(r *http.Request) *client.Error {
-	if s.cfg.Tokens == nil {
+	if !s.cfg.Tokens.AreRequired() {
 		return nil
 	}
 	principal, refusal := s.identify(r, s.needOf(r))

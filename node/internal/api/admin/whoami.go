@@ -12,7 +12,7 @@ func (s statusHandlers) getSender(_ http.ResponseWriter, r *http.Request) (*admi
 	if refusal != nil { // the token was revoked a moment ago
 		return nil, refusal
 	}
-	if s.cfg.Tokens == nil {
+	if !s.cfg.Tokens.AreRequired() {
 		principal.Role = access.Admin
 	}
 	return &adminwire.Sender{Name: principal.Name, Role: string(principal.Role), Audited: s.cfg.Audit != nil}, nil

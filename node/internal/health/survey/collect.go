@@ -60,7 +60,7 @@ func collect(ctx actor.Context, cfg Config, r *reporter, then func(*View)) {
 	steps := []func(next func()){
 		c.readMembers, c.askMetadataReplicas,
 		c.readNodes, c.readBlocked, c.findRefusal, c.readTopics, c.readKinds, c.readLeaderZones,
-		c.askForReports, c.addSlowNodes, c.judgeAndRecheck, c.recheckObstacles, c.askLedger,
+		c.askForReports, c.readLastFiles, c.addSlowNodes, c.judgeAndRecheck, c.recheckObstacles, c.askLedger,
 	}
 	v.singleGroup = SingleGroup(cfg.Meta)
 	if v.singleGroup != "" {

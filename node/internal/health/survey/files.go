@@ -27,7 +27,7 @@ func (r *reporter) fileProblems() []*Problem {
 }
 
 // wrongTokensStep also marks the problem as one with which the node starts.
-const wrongTokensStep = `run "rivven-node config check" on that node, and correct those lines; all others count`
+const wrongTokensStep = `correct those lines, while all others count; "rivven-node config check" explains wrong ones`
 
 func (r *reporter) tokenProblems() []*Problem {
 	if r.cfg.WrongTokens == nil {

@@ -1,4 +1,4 @@
-// Package admin creates, changes, describes and deletes topics for Kafka's tools.
+// Package admin creates, changes, describes and deletes topics for Kafka's tools, and sets users' rates.
 package admin
 
 import (
@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/hupe1980/rivven-cluster/internal/pacing/fairshare"
+	"github.com/hupe1980/rivven-cluster/node/internal/access"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/cluster"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/errcode"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkalink"
@@ -33,11 +34,13 @@ var (
 
 // Handlers answers the requests about topics, their settings and their disks.
 type Handlers struct {
-	Node    kafkalink.Node
-	Brokers *cluster.Brokers
-	Topics  *cluster.Topics
-	Logs    *topiclog.Client
-	Meters  *meters.Meters
+	Node     kafkalink.Node
+	Brokers  *cluster.Brokers
+	Topics   *cluster.Topics
+	Logs     *topiclog.Client
+	Meters   *meters.Meters
+	Tokens   *access.Tokens
+	SetRates kafkalink.RateSetter
 	// Changes has ChangesAtOnce turns.
 	Changes *fairshare.Turns
 }

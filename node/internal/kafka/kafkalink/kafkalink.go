@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/node/internal/access"
+	"github.com/hupe1980/rivven-cluster/node/internal/access/localsecret"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
@@ -45,7 +46,7 @@ type Host struct {
 	Node Node
 	// Listeners has the first listener, and possibly a second. They belong to the server.
 	Listeners []Listener
-	// Tokens is nil if clients don't have to sign in. Audit may be nil.
+	// Tokens and Audit may be nil.
 	Tokens  *access.Tokens
 	Audit   *access.Audit
 	Log     *zap.Logger
@@ -55,7 +56,14 @@ type Host struct {
 	// ChecksUsers limits a server without tokens to the node's own user and root. The command dev serves everybody,
 	// because its clients often run in containers.
 	ChecksUsers bool
+	SetRates    RateSetter
+	// LocalSecrets prove the node's own user. It may be nil.
+	LocalSecrets *localsecret.Secrets
 }
+
+// RateSetter changes a user's bytes a second. A nil rate stays, and 0 removes one. It fails with a *client.Error if the
+// change is refused.
+type RateSetter func(ctx context.Context, user string, produce, consume *uint64, onlyCheck bool) error
 
 // Listener is an open [Endpoint]. If that uses TLS, so do its connections.
 type Listener struct {

@@ -81,6 +81,8 @@ func change(value reflect.Value) (_ field, growth int) {
 	switch t := value.Type(); {
 	case value.CanInt():
 		value.SetInt(value.Int() ^ 1)
+	case value.CanFloat():
+		value.SetFloat(value.Float() + 1)
 	case t.Kind() == reflect.Bool:
 		value.SetBool(!value.Bool())
 	case t == reflect.TypeFor[[16]byte]():

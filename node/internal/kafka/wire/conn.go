@@ -56,6 +56,8 @@ type Conn struct {
 	waiting atomic.Pointer[Call]
 	// readProduce is made for the first Produce request, and keeps the order of the batches. Only the reading goroutine uses it.
 	readProduce StreamReader
+	// throttledUntil is a time of the server's clock, or 0 before the first request that has a rate.
+	throttledUntil atomic.Int64
 	session
 	identity atomic.Pointer[identity]
 	place    place
@@ -94,7 +96,7 @@ func newConn(s *Server, l *listener, socket net.Conn) *Conn {
 	c.requests.Pool = s.Requests
 	c.answers.Pool = s.Answers
 	c.setToNow(&c.activeAt)
-	if s.Tokens != nil {
+	if s.Tokens.AreRequired() {
 		c.setToNow(&c.unauthenticatedSince)
 	}
 	return c

@@ -38,7 +38,11 @@ func (c *Conn) readRequest() error {
 	}
 	c.server.byKey[h.key].requests.Add(1)
 
+	c.awaitThrottle(h.key)
 	call := c.newCall(h)
+	if flow, isLimited := call.flow(); isLimited && !flow.Consumes {
+		c.charge(flow, f.Left)
+	}
 	c.last = call
 	var answer func() kmsg.Response
 	defer func() { go call.run(answer) }() // even after a panic, because it gives the memory back
@@ -52,7 +56,7 @@ func (c *Conn) checkHeader(h header, size int) error {
 	switch {
 	case h.key == kmsg.SASLAuthenticate.Int16():
 		limit = MaxSignInBytes
-	case c.server.Tokens != nil && c.identity.Load() == nil, c.userRefusal != nil:
+	case c.server.Tokens.AreRequired() && c.identity.Load() == nil, c.userRefusal != nil:
 		limit = MaxUnauthenticatedBytes
 	case h.key == kmsg.Produce.Int16():
 		limit = maxProduceBytes
@@ -62,6 +66,8 @@ func (c *Conn) checkHeader(h header, size int) error {
 		return Violate(meters.Unsupported, "the request %s (%d) isn't supported", kmsg.NameForKey(h.key), h.key)
 	case h.Version < r.MinVersion, h.Version > r.MaxVersion && h.key != kmsg.ApiVersions.Int16():
 		return Violate(meters.Unsupported, "%s has version %d, want %d to %d", r.Key.Name(), h.Version, r.MinVersion, r.MaxVersion)
+	case c.needsNoCredential && c.server.Tokens.AreRequired():
+		return Violate(meters.NotSignedIn, "the cluster has got users, so the client has to authenticate")
 	case !isSASL(h.key) && c.hasExpired():
 		return Violate(meters.Expired, "the client's token or certificate has expired")
 	case size > limit:
@@ -113,6 +119,7 @@ func (c *Call) read(f *Frame) (answer func() kmsg.Response, _ error) {
 		return nil, f.Err
 	}
 	c.Reauthenticate()
+	c.limitFetch(request)
 	if c.route.MayWait {
 		c.conn.waiting.Store(c)
 	}
@@ -174,6 +181,7 @@ func (c *Call) run(answer func() kmsg.Response) {
 		return
 	}
 	c.awaitTurn()
+	c.throttle(response)
 	message := kbin.AppendInt32(buffers.Get(max(c.AnswerSize, 256))[:4], c.correlation)
 	if c.isFlexible {
 		message = append(message, 0) // no tagged fields

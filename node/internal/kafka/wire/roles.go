@@ -60,6 +60,7 @@ func (c *Call) Forbid(code *kerr.Error, name string) error {
 		err = errcode.Refuse(code, "%v", c.conn.explainStranger())
 	}
 	c.server.Meters.Refused(meters.Forbidden, zap.String("remote", c.conn.remote), zap.String("principal", c.Principal.Name), zap.String("request", c.route.Key.Name()), zap.Error(err))
+	c.server.Tokens.NoteForbidden(c.Principal.Name, c.auditPath(name))
 	c.server.Audit.WriteRefusal(c.conn.auditRecord(c.Principal, c.auditPath(name), code.Code))
 	return err
 }
@@ -97,7 +98,7 @@ func (c *Call) auditPath(name string) string {
 
 func (c *Conn) auditRecord(who access.Principal, path string, code int16) access.Record {
 	record := access.Record{Time: time.Now(), Remote: c.remote, Method: "KAFKA", Path: path, Result: "ok"}
-	if c.server.Tokens != nil {
+	if c.server.Tokens.AreRequired() {
 		record.Principal, record.Role = who.Name, who.Role
 	}
 	if code != 0 {

@@ -95,10 +95,15 @@ func (c *Conn) readBareToken(f *Frame) error {
 // Without tokens any message will do.
 func (c *Conn) exchange(message []byte) (challenge []byte, _ error) {
 	switch {
+	case c.userRefusal != nil && c.server.LocalSecrets.Accept(c.secretIn(string(message))):
+		c.userRefusal = nil
+		c.unauthenticatedSince.Store(0)
+		c.belongTo(c.host())
+		return nil, nil
 	case c.userRefusal != nil:
 		c.server.Meters.Refused(meters.NotSignedIn, zap.String("remote", c.remote), zap.Error(c.userRefusal))
 		return nil, c.userRefusal
-	case c.server.Tokens == nil:
+	case c.needsNoCredential:
 		return nil, nil
 	case c.refusal != nil:
 		return nil, c.refusal
@@ -134,12 +139,24 @@ func (c *Conn) proofIn(message string) (access.Proof, error) {
 		}
 		return c.server.Tokens.Bearer(c.ctx, token)
 	}
-	// PLAIN has an identity, a user name and a password, with zeros between them (RFC 4616).
-	parts := strings.SplitN(message, "\x00", 3)
-	if len(parts) != 3 {
+	password := c.secretIn(message)
+	if password == "" {
 		return access.Proof{}, access.ErrUnknownToken
 	}
-	return access.Secret(parts[2]), nil
+	return access.Secret(password), nil
+}
+
+// secretIn returns the password or the bearer token, or "".
+func (c *Conn) secretIn(message string) string {
+	if c.usesBearer {
+		token, _ := bearerTokenIn(message)
+		return token
+	}
+	// PLAIN has an identity, a user name and a password, with zeros between them (RFC 4616).
+	if parts := strings.SplitN(message, "\x00", 3); len(parts) == 3 {
+		return parts[2]
+	}
+	return ""
 }
 
 // bearerTokenIn takes a message such as "n,,^Aauth=Bearer TOKEN^A^A", where ^A is the byte 1 (RFC 7628, section 3.1).

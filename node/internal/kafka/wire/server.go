@@ -15,6 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/realtime"
 	"github.com/hupe1980/rivven-cluster/node/internal/access"
+	"github.com/hupe1980/rivven-cluster/node/internal/access/localsecret"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/budget"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/clock"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/meters"
@@ -32,7 +33,7 @@ type Config struct {
 	Routes []Route
 	// Sockets belong to the server from now on.
 	Sockets []net.Listener
-	// Tokens is nil if clients don't have to sign in. Audit may be nil.
+	// Tokens and Audit may be nil.
 	Tokens  *access.Tokens
 	Audit   *access.Audit
 	Log     *zap.Logger
@@ -42,7 +43,9 @@ type Config struct {
 	// MaxConnections is how many clients may be signed in at once. MaxOpen is greater, and includes the lobby.
 	MaxConnections, MaxOpen int
 	// ChecksUsers limits a server without tokens to the node's own user and root.
-	ChecksUsers       bool
+	ChecksUsers bool
+	// LocalSecrets are passwords that prove the node's own user. It may be nil.
+	LocalSecrets      *localsecret.Secrets
 	Requests, Answers *budget.Pool
 	// IsCutOff reports whether clients are better off with another node.
 	IsCutOff func() bool

@@ -28,8 +28,11 @@ var errNotSignedIn = errors.New("the client has no valid token: use SASL PLAIN w
 // session is what a connection knows about its client. It changes only in requests that run alone, so it needs no lock.
 type session struct {
 	sasl
+	// needsNoCredential was true when the connection began. If the cluster gets its first user, the connection ends, so
+	// that a client whose password was ignored so far can authenticate.
+	needsNoCredential bool
 	// localUser has opened the connection, and userRefusal says why that user isn't served. Both are set before the
-	// first request, and only if the server checks users.
+	// first request, and only if the server checks users. The local secret ends the refusal.
 	localUser   localuser.User
 	userRefusal error
 	// unknownCertificate is a valid certificate that has no line, or nil.
@@ -44,14 +47,15 @@ type identity struct {
 
 // beginSession finds out all that can be known about the client before its first request.
 func (c *Conn) beginSession() error {
-	if c.server.ChecksUsers {
+	c.needsNoCredential = !c.server.Tokens.AreRequired()
+	if c.needsNoCredential && c.server.ChecksUsers {
 		c.localUser, c.userRefusal = localuser.Check(c.socket.LocalAddr(), c.socket.RemoteAddr())
 	}
 	secure, usesTLS := c.socket.(*tls.Conn)
 	switch {
 	case c.userRefusal != nil: // another user of the machine is treated like a client without a valid token
 		c.setToNow(&c.unauthenticatedSince)
-	case c.server.Tokens == nil:
+	case c.needsNoCredential:
 		c.belongTo(c.host())
 	case usesTLS:
 		if err := secure.Handshake(); err != nil {
@@ -114,7 +118,7 @@ func (c *Conn) authenticate() access.Principal {
 	if c.userRefusal != nil {
 		return access.Principal{}
 	}
-	if c.server.Tokens == nil {
+	if !c.server.Tokens.AreRequired() {
 		return access.Principal{Role: access.Admin}
 	}
 	if id := c.identity.Load(); id != nil {

@@ -13,6 +13,13 @@ export const token = {
   clear: () => sessionStorage.removeItem(tokenKey),
 };
 
+// The link that dev prints may carry the local secret. It leaves the address at once, so that nobody shares it.
+const linked = /^#token=(\w+)$/.exec(location.hash);
+if (linked) {
+  token.set(linked[1]);
+  history.replaceState(null, "", location.pathname);
+}
+
 // ApiError is an answer that is not a success. Its status is 0 if the node did not answer.
 export class ApiError extends Error {
   constructor(status, code, message) {
