@@ -6,6 +6,7 @@ resources:
   - service.yaml
   - statefulset.yaml
   - poddisruptionbudget.yaml
+  - networkpolicy.yaml
 
 # A change of the file gives the map another name, so the nodes restart one by one.
 configMapGenerator:

@@ -1,6 +1,8 @@
 package kubetest
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -8,6 +10,7 @@ import (
 	certmanager "github.com/cert-manager/cert-manager/pkg/apis/certmanager/v1"
 	apps "k8s.io/api/apps/v1"
 	core "k8s.io/api/core/v1"
+	networking "k8s.io/api/networking/v1"
 	policy "k8s.io/api/policy/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"sigs.k8s.io/kustomize/api/krusty"
@@ -40,7 +43,8 @@ func render(t *testing.T, dir string) objects {
 		object := map[string]func() any{
 			"v1 ConfigMap": func() any { return new(core.ConfigMap) }, "v1 Service": func() any { return new(core.Service) },
 			"apps/v1 StatefulSet": func() any { return new(apps.StatefulSet) }, "policy/v1 PodDisruptionBudget": func() any { return new(policy.PodDisruptionBudget) },
-			"cert-manager.io/v1 Issuer": func() any { return new(certmanager.Issuer) }, "cert-manager.io/v1 Certificate": func() any { return new(certmanager.Certificate) },
+			"networking.k8s.io/v1 NetworkPolicy": func() any { return new(networking.NetworkPolicy) },
+			"cert-manager.io/v1 Issuer":          func() any { return new(certmanager.Issuer) }, "cert-manager.io/v1 Certificate": func() any { return new(certmanager.Certificate) },
 		}[kind]
 		if object == nil {
 			t.Errorf("%s %s: no type to decode it into", kind, r.GetName())
@@ -60,7 +64,7 @@ func TestManifests(t *testing.T) {
 	set, _ := all["StatefulSet rivven"].(*apps.StatefulSet)
 	service, _ := all["Service rivven"].(*core.Service)
 	budget, _ := all["PodDisruptionBudget rivven"].(*policy.PodDisruptionBudget)
-	if set == nil || service == nil || budget == nil || len(all) != 4 || set.Spec.Selector == nil || budget.Spec.Selector == nil {
+	if set == nil || service == nil || budget == nil || len(all) != 5 || set.Spec.Selector == nil || budget.Spec.Selector == nil {
 		t.Fatalf("rendered %d objects: %v", len(all), all)
 	}
 	pod := set.Spec.Template
@@ -102,6 +106,37 @@ func TestNodesSpreadOverZonesAndKnowTheirOwn(t *testing.T) {
 			t.Errorf("kubernetes%s: the pods spread: %t, and know their zones: %t", variant, spreads, knows)
 		}
 	}
+}
+
+func TestOnlyTheMetricsAreClosedToOtherPods(t *testing.T) {
+	for _, variant := range []string{"", "-cert-manager", "-app", "-kafka"} {
+		all := render(t, manifests+variant)
+		pod := all["StatefulSet rivven"].(*apps.StatefulSet).Spec.Template
+		rules, _ := all["NetworkPolicy rivven"].(*networking.NetworkPolicy)
+		if rules == nil || !maps.Equal(rules.Spec.PodSelector.MatchLabels, pod.Labels) {
+			t.Fatalf("kubernetes%s: no policy selects the pods", variant)
+		}
+		for _, port := range pod.Spec.Containers[0].Ports {
+			var isOpen, isReachable bool
+			for _, rule := range rules.Spec.Ingress {
+				if len(rule.Ports) == 0 || slices.ContainsFunc(rule.Ports, func(p networking.NetworkPolicyPort) bool { return covers(p, port) }) {
+					isReachable = true
+					isOpen = isOpen || len(rule.From) == 0
+				}
+			}
+			if !isReachable || isOpen == (port.Name == "health") {
+				t.Errorf("kubernetes%s: the port %s is reachable: %t, and open to all: %t", variant, port.Name, isReachable, isOpen)
+			}
+		}
+	}
+}
+
+func covers(allowed networking.NetworkPolicyPort, port core.ContainerPort) bool {
+	if *allowed.Protocol != port.Protocol || allowed.Port == nil {
+		return *allowed.Protocol == port.Protocol
+	}
+	last := cmp.Or(allowed.EndPort, &allowed.Port.IntVal)
+	return allowed.Port.IntVal <= port.ContainerPort && port.ContainerPort <= *last
 }
 
 func checkContainer(t *testing.T, pod *core.PodSpec, service *core.Service) {
