@@ -44,7 +44,7 @@ func asJSON[T any](n ringactor.Node, handle func(ringactor.Node, *http.Request) 
 
 func statusOf(err error) int {
 	switch {
-	case errors.Is(err, ringactor.ErrRefused):
+	case errors.Is(err, ringactor.ErrRefused), errors.Is(err, ringactor.ErrRejected), errors.Is(err, ringactor.ErrRequestIDReused):
 		return http.StatusConflict
 	case errors.Is(err, ringactor.ErrInvalid), errors.Is(err, ringactor.ErrTooLarge):
 		return http.StatusBadRequest
