@@ -97,18 +97,27 @@ func TestKafkaProgramMirrorMaker(t *testing.T) {
 	m.noPanics()
 }
 
-// pageCatchesOtherSettings lets a producer create a topic whose settings we refuse, as MirrorMaker's would.
+// pageCatchesOtherSettings has a topic whose settings we refuse. No producer may create it, and the page's comparison must
+// notice when it is missing or differs.
 func (m *migration) pageCatchesOtherSettings(t *testing.T) {
-	const keepsAll = "cleanup.policy="
-	m.must(createThroughKafka(t.Context(), m.source.client(), "ledger", 1, keepsAll))
-	if err := createThroughKafka(t.Context(), m.client(), "ledger", 1, keepsAll); err == nil {
+	const keepsAll, large = "cleanup.policy=", "max.message.bytes=2000000"
+	m.must(createThroughKafka(t.Context(), m.source.client(), "ledger", 2, keepsAll, large))
+	if err := createThroughKafka(t.Context(), m.client(), "ledger", 2, keepsAll, large); err == nil {
 		t.Fatal("the topic isn't refused")
 	}
-	m.feed(m.brokers, "ledger", 1, func(int) string { return "1:tea" })
-	out, err := exec.CommandContext(t.Context(), "bash", "-ec", m.script(t, "kafka-configs.sh")).Output()
-	if want := "ledger cleanup.policy=\n"; err != nil || string(out) != want {
-		t.Errorf("the comparison of the settings prints %q, want %q: %v", out, want, err)
+	firstUse := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("ledger")}}, AllowAutoTopicCreation: true}
+	_, err := firstUse.RequestWith(t.Context(), m.client())
+	m.must(err)
+	expect := func(want string) {
+		out, err := exec.CommandContext(t.Context(), "bash", "-ec", m.script(t, "kafka-configs.sh")).Output()
+		if err != nil || string(out) != want {
+			t.Errorf("the comparison of the topics prints %q, want %q: %v", out, want, err)
+		}
 	}
+	const differences = "ledger " + keepsAll + "\nledger " + large + "\nledger partitions=2\n"
+	expect(differences + "ledger retention.bytes=-1\nledger retention.ms=604800000\n")
+	m.must(createThroughKafka(t.Context(), m.client(), "ledger", 3))
+	expect(differences)
 }
 
 // script returns a block of the page. Maven has MirrorMaker's class, but not the script that starts it.
