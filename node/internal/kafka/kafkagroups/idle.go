@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/asynkron/protoactor-go/actor"
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors"
@@ -66,12 +67,58 @@ func splitSurplus(idle []idleGroup, all []client.KafkaGroup) (surplus, kept []id
 	return surplus, kept
 }
 
+// byOwner keeps the order of the groups. Those without a known owner are left out.
+func byOwner(idle []idleGroup) map[string][]idleGroup {
+	owned := map[string][]idleGroup{}
+	for _, g := range idle {
+		if g.owner != "" {
+			owned[g.owner] = append(owned[g.owner], g)
+		}
+	}
+	return owned
+}
+
+// replaceIdle admits a new group, for which its owner has no room, in place of that owner's oldest idle one. Two users who
+// take a new group for each run both meet the limit long before either has maxWithIdle.
+func (st *sessionTracker) replaceIdle(ctx actor.Context, a *groupspb.Admit) {
+	oldest := st.idle[a.Owner][0]
+	st.idle[a.Owner] = st.idle[a.Owner][1:]
+	self, sender, root := ctx.Self(), ctx.Sender(), ctx.ActorSystem().Root
+	actors.Go(ctx, requestTimeout, func(ctx context.Context) {
+		isDropped := st.client.dropOneIdle(ctx, oldest, "its owner needs room for a new group")
+		root.Send(self, &continuation{st, func(ctx actor.Context) {
+			code := Loading // the client asks again, and the next idle group is tried
+			if isDropped {
+				st.forgetIfEmpty(oldest.name)
+				st.watchGroup(a.Group, a.Owner)
+				code = st.tryAdmit(ctx, a)
+			}
+			ctx.Send(sender, answerWith(code))
+		}})
+	})
+}
+
 // dropIdle deletes groups. The next review tries again where that fails.
 func (c *Client) dropIdle(ctx context.Context, groups []idleGroup, reason string) {
 	for _, g := range groups {
-		if _, err := c.ask(ctx, g.name, &groupspb.DropIdle{IdleSinceMs: g.sinceMs}); err == nil {
-			log := actors.Of(c.system.Root).Log().Named("kafka")
-			log.Info("deleted an idle group", zap.String("group", g.name), zap.String("reason", reason))
-		}
+		c.dropOneIdle(ctx, g, reason)
 	}
+}
+
+func (c *Client) dropOneIdle(ctx context.Context, g idleGroup, reason string) (isDropped bool) {
+	if _, err := c.ask(ctx, g.name, &groupspb.DropIdle{IdleSinceMs: g.sinceMs}); err != nil {
+		return false
+	}
+	log := actors.Of(c.system.Root).Log().Named("kafka")
+	log.Info("deleted an idle group", zap.String("group", g.name), zap.String("reason", reason))
+	return true
+}
+
+// withoutIdle leaves out the idle groups. Nobody reads with them, so their lag is no reason for an alert.
+func withoutIdle(groups []client.KafkaGroup, idle []idleGroup) []client.KafkaGroup {
+	isIdle := make(map[string]bool, len(idle))
+	for _, g := range idle {
+		isIdle[g.name] = true
+	}
+	return slices.DeleteFunc(groups, func(g client.KafkaGroup) bool { return isIdle[g.Name] })
 }

@@ -41,6 +41,8 @@ type reviewer struct {
 	// usage is what was last reported about the limits.
 	usage  actors.Problem
 	trends trends
+	// idle has the idle groups that the last review has kept, by owner and with the oldest first.
+	idle map[string][]idleGroup
 
 	metrics                              actors.Metrics
 	groupCount, memberCount, unknownLags actors.Gauge
@@ -128,18 +130,26 @@ func (st *sessionTracker) adopt(ctx actor.Context, groups []client.KafkaGroup, m
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(st.groups)) {
-		if g := st.groups[name]; g.review < st.reviews && len(g.sessions) == 0 {
-			st.charge(g, -1)
-			delete(st.groups, name)
+		if st.groups[name].review < st.reviews {
+			st.forgetIfEmpty(name)
 		}
 	}
 	st.groupCount.Set(float64(len(groups)))
 	st.memberCount.Set(float64(len(members)))
 }
 
+// forgetIfEmpty stops counting a group that no longer exists, unless it still has sessions.
+func (st *sessionTracker) forgetIfEmpty(name string) {
+	if g := st.groups[name]; g != nil && len(g.sessions) == 0 {
+		st.charge(g, -1)
+		delete(st.groups, name)
+	}
+}
+
 func (st *sessionTracker) measureLags(ctx actor.Context, groups []client.KafkaGroup, idle []idleGroup) {
+	surplus, kept := splitSurplus(idle, groups)
+	st.idle = byOwner(kept)
 	st.step(ctx, reviewTimeout, func(ctx context.Context) func(actor.Context) {
-		surplus, kept := splitSurplus(idle, groups)
 		st.client.dropIdle(ctx, surplus, "its owner has too many groups")
 		s := NewInspector(st.client).newSurvey()
 		s.addLags(ctx, groups, nil)
@@ -151,7 +161,7 @@ func (st *sessionTracker) measureLags(ctx actor.Context, groups []client.KafkaGr
 		return func(ctx actor.Context) {
 			st.reportStopped(groups)
 			st.trends = st.trends.after(groups, s.standings, actors.EnvOf(ctx).Now())
-			st.reportLags(withoutUnassigned(groups, s.standings))
+			st.reportLags(withoutUnassigned(withoutIdle(groups, idle), s.standings))
 			st.reviewAfter(ctx, reviewInterval)
 		}
 	})
@@ -191,7 +201,7 @@ func (st *sessionTracker) reportLags(groups []client.KafkaGroup) {
 		}
 	}
 	for _, g := range groups {
-		st.lags[g.Name] = st.metrics.Gauge(lagMetric, "Events after the committed offsets of a consumer group, for the 100 that lag most. One node reports them.", "group", g.Name)
+		st.lags[g.Name] = st.metrics.Gauge(lagMetric, "Events after the committed offsets of a consumer group, for the 100 that lag most, unless they have been idle for seven days. One node reports them.", "group", g.Name)
 		st.lags[g.Name].Set(float64(g.Lag))
 	}
 }

@@ -111,6 +111,15 @@ func (st *sessionTracker) Receive(ctx actor.Context) {
 func (s *session) renew() { s.silence, s.extensions = 0, 0 }
 
 func (st *sessionTracker) admit(ctx actor.Context, a *groupspb.Admit) {
+	code := st.tryAdmit(ctx, a)
+	if code == TooManyGroups && len(st.idle[a.Owner]) > 0 {
+		st.replaceIdle(ctx, a)
+		return
+	}
+	ctx.Respond(answerWith(code))
+}
+
+func (st *sessionTracker) tryAdmit(ctx actor.Context, a *groupspb.Admit) Code {
 	g, owner := st.groups[a.Group], a.Owner
 	if g != nil {
 		owner = g.owner
@@ -119,21 +128,18 @@ func (st *sessionTracker) admit(ctx actor.Context, a *groupspb.Admit) {
 	switch {
 	case !st.hasReviewed && g == nil && st.owned.Of(owner) >= maxBlindGroups,
 		!st.hasReviewed && isNewMember && st.sessions.Of(owner) >= maxBlindSessions:
-		ctx.Respond(answerWith(Loading))
-		return
+		return Loading
 	case g == nil && !st.owned.Allows(MaxGroups, owner, 1):
-		ctx.Respond(answerWith(TooManyGroups))
-		return
+		return TooManyGroups
 	case isNewMember && !st.sessions.Allows(maxSessions, owner, 1):
-		ctx.Respond(answerWith(GroupFull))
-		return
+		return GroupFull
 	}
 	g = st.watchGroup(a.Group, owner)
 	if a.Member != "" {
 		s := st.watchMember(ctx, g, a.Member, a.SessionMs)
 		s.renew()
 	}
-	ctx.Respond(&groupspb.Answer{})
+	return 0
 }
 
 // watchGroup moves a known group to another owner, unless that is empty.
