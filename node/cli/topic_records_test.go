@@ -61,7 +61,8 @@ func TestCommandsForRecords(t *testing.T) {
 	shop := shoptest.StartWithRecords(t)
 	for name, test := range map[string]func(recordsUser){
 		"read": testReadCommand, "write": testWriteCommand, "bound": testBoundOfSearch, "follow": testFollowCommand,
-		"transactions": testValuesWaitForTransactions,
+		"transactions": testValuesWaitForTransactions, "keys": testWritesFindTheirKeys, "pipe": testPipeCopiesAllRecordsInOrder,
+		"files": testFilesAsPeopleSaveThem, "limit": testWritesRespectTheTopicsLimit, "gaps": testReadThatLacksRecordsFails,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv("RIVVEN_TOKEN", shoptest.AdminToken)
@@ -86,7 +87,7 @@ func testReadCommand(u recordsUser) {
 	u.prints("read orders --partition 1 --offset 2 --limit 1 --values", "\x00\xff\xfeAvro\n\n")
 	u.prints("read orders --from 1h --limit 1 --values", shoptest.OddOrder+"\n")
 	u.prints("read orders --search TEA --exact", "")
-	if out, faults := u.run("read orders --search payment --values", "", 0); out != "payment\n" || !strings.Contains(faults, "3 records") {
+	if out, faults := u.run("read orders --from newest --search payment --values", "", 0); out != "payment\n" || !strings.Contains(faults, "3 records") {
 		u.t.Errorf("--values prints %q and %q, want only the committed record", out, faults)
 	}
 	_, hint := u.run("read orders --from oldest --limit 5", "", 0)
@@ -203,7 +204,7 @@ func testValuesWaitForTransactions(u recordsUser) {
 	u.run("write paid plain --partition 0", "", 0)
 	endEarly := u.writeOpen("paid", "early")
 	u.run("write paid after --partition 0", "", 0)
-	before, faults := u.run("read paid --from oldest --values", "", 0)
+	before, faults := u.run("read paid --from oldest --values", "", cli.ExitFailure)
 	if before != "plain\n" || !strings.Contains(faults, "offset 1") {
 		u.t.Errorf("a read without --follow prints %q and %q, want it to stop at the open record", before, faults)
 	}

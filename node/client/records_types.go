@@ -182,14 +182,16 @@ type NewRecord struct {
 	Headers []KeyValue `json:"headers,omitempty"`
 	// Tombstone must be set for a record without a value, because that deletes its key in a compacted topic.
 	Tombstone bool `json:"tombstone,omitempty"`
-	// Partition defaults to the one that the topic's producers choose for the key. The records of a request that have
-	// neither go to one partition, which the node picks.
+	// Partition defaults to the one that the topic's hash chooses for the key. In a compacted topic, the partitions that
+	// store the key already come first. The records of a request that have neither go to one partition, which the node picks.
 	Partition *uint32 `json:"partition,omitempty"`
 }
 
 // RecordsWritten says where records were stored, in the order of the request.
 type RecordsWritten struct {
 	Records []RecordPlace `json:"records"`
+	// Copies has the further places of records whose key is stored in several partitions of a compacted topic.
+	Copies []RecordPlace `json:"copies,omitempty"`
 }
 
 // RecordPlace is where a record is stored.

@@ -30,10 +30,11 @@ const (
 	usualTransaction = 5 * time.Second
 )
 
-const readHelp = `Print the records of a log, with all its partitions merged by time. It begins
-with the newest record and goes back. With --from or --offset it goes forward,
-and --follow then waits for more. Tombstones are marked, and so are the records
-of open, aborted and lost transactions.
+const readHelp = `Print the records of a log, with all its partitions merged by time. On a
+terminal, or with --limit, it begins with the newest record and goes back. A
+pipe or a file gets all records, oldest first. With --from or --offset it goes
+forward, and --follow then waits for more. Tombstones are marked, and so are the
+records of open, aborted and lost transactions.
 
 Keys and values are cut at 4 KiB unless you add --whole. -o json prints one
 whole record on each line, with base64 for bytes that aren't text. --values
@@ -41,8 +42,9 @@ prints only the values, unchanged if the output is no terminal, and leaves out
 tombstones and all that isn't committed. Going forward, it stops in each
 partition before the first open or lost record, and --follow waits there.
 
-A search that reaches --max-bytes fails, and names the cursor from which you can
-go on. The token needs the right to consume the topic.`
+A read that leaves out or stops before some records fails, and names them. A
+search that reaches --max-bytes also names the cursor from which you can go on.
+The token needs the right to consume the topic.`
 
 // readOptions are the flags of "topics read".
 type readOptions struct {
@@ -66,7 +68,7 @@ func (a topicCommands) read(o *command.Connection) *cobra.Command {
 	flags.Uint32Var(&r.partition, "partition", 0, "read only this partition")
 	flags.StringVar(&r.cursor, "cursor", "", "go on where an earlier command has stopped")
 	flags.BoolVarP(&r.follow, "follow", "f", false, "wait for new records until Ctrl-C")
-	flags.IntVar(&r.limit, "limit", 0, "stop after so many records; default 20 from the\nnewest, and otherwise all")
+	flags.IntVar(&r.limit, "limit", 0, "stop after so many records; default 20 going back\nfrom the newest, and otherwise all")
 	flags.StringVar(&r.search, "search", "", "only records that contain this `TEXT`, in any case")
 	flags.StringVar(&r.in, "in", "", "search only one `PART`: key, value or headers")
 	flags.BoolVar(&r.exact, "exact", false, "the text is the whole key or value, with its case")
@@ -134,8 +136,8 @@ type recordReader struct {
 	scanned, maxBytes int64
 	hasAnswer         bool
 	hasRecords        bool
-	// lacks is set once a partition has been left out.
-	lacks error
+	// lacks is set once a partition has been left out, and gap once the read has passed or stopped before some offsets.
+	lacks, gap error
 	// waits has the partitions in which the read stands still.
 	waits map[uint32]partitionWait
 }
@@ -147,6 +149,9 @@ func (r *recordReader) configure(o readOptions, flags *pflag.FlagSet) (err error
 	}
 	if r.query, err = o.query(flags); err != nil {
 		return err
+	}
+	if r.query.From == client.FromNewest && o.from == "" && o.limit == 0 && !o.follow && !command.IsTerminal(r.printer.Out) {
+		r.query.From = client.FromOldest // a program would take the newest page for the whole topic
 	}
 	r.query.Whole = o.whole || o.values || isJSON
 	r.query.StopAtOpen = o.values
@@ -207,10 +212,18 @@ func (r *recordReader) next(ctx context.Context, limit int) (*client.RecordPage,
 			r.lacks = unavailable("partition %d is left out: %s", gap.Partition, gap.Why)
 			r.printer.warn("%v", r.lacks)
 		default:
-			r.printer.warn("partition %d lacks %s: %s", gap.Partition, plural.Offsets(gap.From, gap.To), gap.Why)
+			r.noteGap("partition %d lacks %s: %s", gap.Partition, plural.Offsets(gap.From, gap.To), gap.Why)
 		}
 	}
 	return page, nil
+}
+
+// noteGap warns of records that aren't printed. A read that doesn't follow the log fails with the first such warning.
+func (r *recordReader) noteGap(format string, args ...any) {
+	r.printer.warn(format, args...)
+	if r.gap == nil {
+		r.gap = fmt.Errorf("the output is incomplete: "+format, args...)
+	}
 }
 
 // partitionWait is a stay of the read at one offset of a partition.
@@ -234,7 +247,7 @@ func (r *recordReader) reportWaits(skipped []client.SkippedRecords) {
 		switch {
 		case w.isReported:
 		case r.query.WaitMs == 0:
-			r.printer.warn("partition %d is read only up to offset %d: %s", s.Partition, s.From, s.Why)
+			r.noteGap("partition %d is read only up to offset %d: %s", s.Partition, s.From, s.Why)
 			w.isReported = true
 		case s.Unavailable || time.Since(w.since) >= usualTransaction:
 			r.printer.warn("partition %d waits at offset %d: %s", s.Partition, s.From, s.Why)
@@ -279,15 +292,17 @@ func (r *recordReader) readOnce(ctx context.Context) error {
 		share := 100 * (page.Total - page.Remaining) / max(page.Total, 1)
 		switch {
 		case page.Next == "":
-			if !r.hasRecords && isSearch {
+			switch {
+			case r.hasRecords || r.lacks != nil || r.gap != nil:
+			case isSearch:
 				r.printer.note("no record matches")
-			} else if !r.hasRecords {
+			default:
 				r.printer.note("there are no records here")
 			}
-			return r.lacks
+			return cmp.Or(r.lacks, r.gap)
 		case r.left == 0:
 			r.printer.note("for further records, add --cursor %s", page.Next)
-			return r.lacks
+			return cmp.Or(r.lacks, r.gap)
 		case isSearch && r.scanned >= r.maxBytes: // a script must not take this for a search without a match
 			return &client.Error{Code: client.CodeLimitExceeded, Message: fmt.Sprintf(
 				"the search has stopped after %s, at %d %% of the records: raise --max-bytes, or go on with --cursor %s",

@@ -9,9 +9,12 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/internal/text/textfile"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/api/strictjson"
@@ -21,14 +24,19 @@ import (
 // maxRecordBytes is the most that one append takes, and maxInputLine fits that as JSON.
 const maxRecordBytes, maxInputLine = 1 << 20, 7 << 20
 
+// maxBusyWait is how long one request is repeated while its node is busy.
+const maxBusyWait = 10 * time.Minute
+
 const writeHelp = `Append records to a log, and print where each is stored. With VALUE or
 --tombstone, that is one record. Otherwise each line of the standard input is
 one, or with --whole all of it. --json reads the lines that "topics read -o
 json" prints, which is also the way to write keys that aren't text.
 
-A key chooses the partition as it does for the topic's producers. All records
-without a key go to one partition, so they keep their order. A record may have
-1 MiB. The token needs the right to produce to the topic.`
+A key chooses the partition by the topic's hash. In a compacted topic, a record
+goes to the partitions that store its key already, whichever producer has put it
+there. All records without a key go to one partition, so they keep their order.
+A record may have 1 MiB, or the topic's max.message.bytes if that is less. The
+token needs the right to produce to the topic.`
 
 // writeOptions are the flags of "topics write".
 type writeOptions struct {
@@ -38,6 +46,8 @@ type writeOptions struct {
 	tombstone, whole, isJSON bool
 	// template has what the flags say about each record.
 	template client.NewRecord
+	// offsets has the last offset that --json has read of each partition.
+	offsets map[uint32]uint64
 }
 
 func (a topicCommands) write(o *command.Connection) *cobra.Command {
@@ -45,7 +55,7 @@ func (a topicCommands) write(o *command.Connection) *cobra.Command {
 		Use: "write NAME [VALUE]", Short: "Append records to a log", Long: writeHelp,
 		Args: cobra.RangeArgs(1, 2), ValidArgsFunction: o.CompleteTopics, SuggestFor: []string{"produce", "append"},
 	}
-	var w writeOptions
+	w := writeOptions{offsets: map[uint32]uint64{}}
 	flags := c.Flags()
 	flags.StringVar(&w.key, "key", "", "the key of all records")
 	flags.StringVar(&w.separator, "key-separator", "", "each line has its key before this `TEXT`")
@@ -117,10 +127,13 @@ func (w *writeOptions) readInput(ctx context.Context, in io.Reader, out batchQue
 		pass(w.record(nil, value), err)
 		return
 	}
-	lines := bufio.NewScanner(in)
+	lines := bufio.NewScanner(textfile.NewReader(in))
 	lines.Buffer(nil, maxInputLine)
 	number := 1
 	for ; lines.Scan(); number++ {
+		if w.skips(lines.Bytes()) {
+			continue
+		}
 		if !pass(w.parse(fmt.Sprintf("line %d", number), lines.Bytes())) {
 			return
 		}
@@ -130,6 +143,22 @@ func (w *writeOptions) readInput(ctx context.Context, in io.Reader, out batchQue
 	} else if err != nil {
 		pass(client.NewRecord{}, fmt.Errorf("read line %d: %w", number, err))
 	}
+}
+
+// skips reports whether a line is blank and can't be a record. Without a format it is a record, with an empty value.
+func (w *writeOptions) skips(line []byte) bool {
+	needsText := w.isJSON || w.separator != "" && !bytes.Contains(line, []byte(w.separator))
+	return needsText && len(bytes.TrimSpace(line)) == 0
+}
+
+// checkOrder refuses a record that is older than the one before it. In a compacted topic, its value would win.
+func (w *writeOptions) checkOrder(where string, partition uint32, offset uint64) error {
+	if last := w.offsets[partition]; offset < last {
+		return command.Usage(`%s goes back from offset %d to %d in partition %d, so the copy would have the wrong order: `+
+			`read the records with "--from oldest"`, where, last, offset, partition)
+	}
+	w.offsets[partition] = offset
+	return nil
 }
 
 func (w *writeOptions) parse(where string, line []byte) (r client.NewRecord, _ error) {
@@ -143,7 +172,10 @@ func (w *writeOptions) parse(where string, line []byte) (r client.NewRecord, _ e
 	if !w.isJSON {
 		return w.record(nil, line), nil
 	}
-	var read client.Record // its place and its times don't apply to the new record
+	var read struct {
+		client.Record         // its place and its times don't apply to the new record
+		Offset        *uint64 `json:"offset"` // nil in a line that somebody has typed
+	}
 	switch err := strictjson.Decode(where, line, &read); {
 	case err != nil:
 		return r, command.Usage("%w", err)
@@ -151,6 +183,11 @@ func (w *writeOptions) parse(where string, line []byte) (r client.NewRecord, _ e
 		return r, command.Usage("%s is only the beginning of a record", where)
 	case !isCommitted(read.Transaction):
 		return r, command.Usage("%s is a record whose transaction is %.20s, and consumers would get its copy", where, read.Transaction)
+	}
+	if read.Offset != nil {
+		if err := w.checkOrder(where, read.Partition, *read.Offset); err != nil {
+			return r, err
+		}
 	}
 	r = w.template
 	r.KeyValue = read.KeyValue
@@ -196,7 +233,7 @@ func (w *recordWriter) send(ctx context.Context, records []client.NewRecord) err
 			records[i].Partition = w.keyless
 		}
 	}
-	stored, err := w.client.WriteRecords(ctx, w.topic, client.RecordWrite{Records: records})
+	stored, err := w.write(ctx, records)
 	if err != nil {
 		return err
 	}
@@ -204,7 +241,19 @@ func (w *recordWriter) send(ctx context.Context, records []client.NewRecord) err
 	if i := slices.IndexFunc(records, isKeyless); i >= 0 && i < len(stored.Records) {
 		w.keyless = &stored.Records[i].Partition
 	}
-	return command.PrintLines(w.Program, stored.Records, func(at *client.RecordPlace) string {
+	return command.PrintLines(w.Program, append(stored.Records, stored.Copies...), func(at *client.RecordPlace) string {
 		return fmt.Sprintf("stored in partition %d at offset %d", at.Partition, at.Offset)
 	})
+}
+
+// write waits for a node that is busy, as it is while it looks for the keys of a large compacted topic.
+func (w *recordWriter) write(ctx context.Context, records []client.NewRecord) (*client.RecordsWritten, error) {
+	report, giveUp := w.Progress(), time.Now().Add(maxBusyWait)
+	for {
+		stored, err := w.client.WriteRecords(ctx, w.topic, client.RecordWrite{Records: records})
+		if !errors.Is(err, client.CodeBusy) || time.Now().After(giveUp) || live.Sleep(ctx, nil, retryPause) != nil {
+			return stored, err
+		}
+		report("waiting, because %v", err)
+	}
 }

@@ -3,13 +3,10 @@ package command
 import (
 	"fmt"
 	"io"
-	"os"
 	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
-
-	"golang.org/x/term"
 )
 
 // Escape returns text for one line of a terminal. Characters that control the terminal or the
@@ -82,7 +79,7 @@ func (e escaping) Write(b []byte) (int, error) {
 // PrintData writes stored bytes: unchanged to a pipe or a file, and escaped to a terminal.
 func (a *Program) PrintData(b []byte) error {
 	out := a.Out
-	if f, ok := out.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
+	if IsTerminal(out) {
 		out = Escaping(out)
 	}
 	_, err := out.Write(b)

@@ -100,11 +100,14 @@ func (a *Program) Progress() func(format string, args ...any) {
 	}
 }
 
-// Terminal reports whether w is a terminal that understands escape sequences.
-func Terminal(w io.Writer) bool {
+// IsTerminal reports whether a person reads w, and not a program.
+func IsTerminal(w io.Writer) bool {
 	f, ok := w.(*os.File)
-	return ok && os.Getenv("TERM") != "dumb" && term.IsTerminal(int(f.Fd()))
+	return ok && term.IsTerminal(int(f.Fd()))
 }
+
+// Terminal reports whether w is a terminal that understands escape sequences.
+func Terminal(w io.Writer) bool { return IsTerminal(w) && os.Getenv("TERM") != "dumb" }
 
 // Colored follows https://no-color.org.
 func Colored(w io.Writer) bool { return Terminal(w) && os.Getenv("NO_COLOR") == "" }

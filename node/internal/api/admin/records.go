@@ -84,6 +84,9 @@ func (s recordHandlers) topicIn(r *http.Request) (records.Topic, error) {
 		HasRecords: d.Settings["log.records"] == "true",
 		NeedsKeys:  kafkasettings.Topic{Settings: d.Settings}.NeedsKeys(),
 	}
+	if limit, err := strconv.Atoi(d.Settings[kafkasettings.MaxMessageBytes]); err == nil {
+		t.MaxBatchBytes = &limit
+	}
 	for i := range d.Partitions {
 		if d.Partitions[i].Leader != 0 {
 			t.Led = append(t.Led, uint32(i))

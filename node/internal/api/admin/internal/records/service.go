@@ -57,6 +57,8 @@ type Topic struct {
 	Led []uint32
 	// HasRecords means that its events have keys and headers, and NeedsKeys that it is compacted.
 	HasRecords, NeedsKeys bool
+	// MaxBatchBytes is its max.message.bytes, or nil if it has none.
+	MaxBatchBytes *int
 }
 
 func (t Topic) checkPartition(number *uint32) error {
@@ -71,6 +73,7 @@ type Service struct {
 	logs            Logs
 	searches, reads *fairshare.Turns
 	followers       fairshare.Counter
+	indexes         keyIndexes
 	// work is how long one request may scan.
 	work time.Duration
 }
@@ -81,6 +84,7 @@ func New(logs Logs) *Service {
 		logs:     logs,
 		searches: fairshare.NewTurns(maxSearches),
 		reads:    fairshare.NewTurns(maxReads),
+		indexes:  keyIndexes{byTopic: map[indexName]*keyIndex{}},
 		work:     maxWork,
 	}
 }

@@ -14,43 +14,78 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
 
+// batchOverhead is the least that Kafka's format adds to the key, the value and the headers of a record that is alone in its batch.
+const batchOverhead = 68
+
 // Write appends records. It checks all of them first, so a bad record keeps the others from being stored.
 func (s *Service) Write(ctx context.Context, t Topic, in []client.NewRecord) (*client.RecordsWritten, error) {
 	records, err := convertAll(t, in)
 	if err != nil {
 		return nil, err
 	}
-	partitionOf, err := s.logs.Partitioner(ctx, t.Name)
+	targets, err := s.choosePartitions(ctx, t, in, records)
 	if err != nil {
 		return nil, err
-	}
-	var keyless uint32
-	if len(t.Led) > 0 {
-		keyless = t.Led[rand.N(len(t.Led))]
 	}
 	out := &client.RecordsWritten{Records: make([]client.RecordPlace, len(records))}
 	batches := map[uint32][]topiclog.Record{}
 	for i, r := range records {
-		number := keyless
-		if in[i].Partition != nil {
-			number = *in[i].Partition
-		} else if r.Key != nil {
-			number = partitionOf(r.Key)
-		}
 		if !t.HasRecords {
 			r.Key = nil
 		}
-		out.Records[i] = client.RecordPlace{Partition: number, Offset: uint64(len(batches[number]))}
-		batches[number] = append(batches[number], r)
+		for nth, number := range targets[i] {
+			place := client.RecordPlace{Partition: number, Offset: uint64(len(batches[number]))}
+			batches[number] = append(batches[number], r)
+			if nth == 0 {
+				out.Records[i] = place
+			} else {
+				out.Copies = append(out.Copies, place)
+			}
+		}
 	}
 	firsts, err := s.appendAll(ctx, t, batches)
 	if err != nil {
 		return nil, err
 	}
-	for i := range out.Records {
-		out.Records[i].Offset += firsts[out.Records[i].Partition]
+	for _, places := range [][]client.RecordPlace{out.Records, out.Copies} {
+		for i := range places {
+			places[i].Offset += firsts[places[i].Partition]
+		}
 	}
 	return out, nil
+}
+
+// choosePartitions returns the partitions for each record. Only a key of a compacted topic can have several (keys.go).
+func (s *Service) choosePartitions(ctx context.Context, t Topic, in []client.NewRecord, records []topiclog.Record) ([][]uint32, error) {
+	homeOf, err := s.logs.Partitioner(ctx, t.Name)
+	if err != nil {
+		return nil, err
+	}
+	var index *keyIndex
+	if t.NeedsKeys && t.Partitions > 1 && slices.ContainsFunc(in, func(r client.NewRecord) bool { return r.Partition == nil }) {
+		if index, err = s.locateKeys(ctx, t, homeOf); err != nil {
+			return nil, err
+		}
+		defer index.release()
+	}
+	keyless := []uint32{0}
+	if len(t.Led) > 0 {
+		keyless[0] = t.Led[rand.N(len(t.Led))]
+	}
+	targets := make([][]uint32, len(records))
+	for i, r := range records {
+		switch {
+		case in[i].Partition != nil:
+			targets[i] = []uint32{*in[i].Partition}
+		case r.Key == nil:
+			targets[i] = keyless
+		case index != nil:
+			targets[i] = index.partitionsOf(r.Key, homeOf(r.Key))
+		default:
+			targets[i] = []uint32{homeOf(r.Key)}
+		}
+	}
+	return targets, nil
 }
 
 // PartialWriteError is the Cause of a write that has failed in some of its partitions. Its text doesn't say why, so it
@@ -105,6 +140,12 @@ func convertAll(t Topic, in []client.NewRecord) ([]topiclog.Record, error) {
 		var err error
 		if records[i], err = convert(t, &in[i]); err != nil {
 			return nil, invalid("record %d %v: nothing was stored", i+1, err)
+		}
+		r := &records[i]
+		size := batchOverhead + sizeOf(&topiclog.Event{Key: r.Key, Headers: r.Headers, Data: r.Data})
+		if t.MaxBatchBytes != nil && size > *t.MaxBatchBytes {
+			return nil, fail(client.CodeTooLarge, "record %d takes %d bytes, and the topic's max.message.bytes is %d: nothing was stored",
+				i+1, size, *t.MaxBatchBytes)
 		}
 	}
 	if parts, err := (topiclog.Raw{}).Split(records); err != nil || len(parts) > 1 {
