@@ -3,7 +3,10 @@
 package cli_test
 
 import (
+	"errors"
 	"fmt"
+	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -46,6 +49,7 @@ func TestBackupSaveEncryptsForTheClustersKeys(t *testing.T) {
 	if _, isPlain := save("plain", "--unencrypted"); !isPlain {
 		t.Error("--unencrypted has encrypted the backup")
 	}
+	checkBackupsOverHTTP(t, n.admin, key)
 	expect(2, "unencrypted", "backup", "save", filepath.Join(dir, "both"), "--unencrypted", "--encrypt-to", public)
 
 	hasPoint := regexp.MustCompile(`"point": [1-9]`)
@@ -63,5 +67,28 @@ func TestBackupSaveEncryptsForTheClustersKeys(t *testing.T) {
 	expect(2, "--encrypt-to", "backup", "save", filepath.Join(dir, "refused"))
 	if _, isPlain := save("named", "--encrypt-to", public); isPlain {
 		t.Error("--encrypt-to has left the backup plain")
+	}
+}
+
+// checkBackupsOverHTTP downloads backups of a cluster that encrypts them, and stores the text "s3cret".
+func checkBackupsOverHTTP(t *testing.T, server, key string) {
+	t.Helper()
+	for query, wantsPlain := range map[string]bool{"": false, "?unencrypted=true": true} {
+		answer, err := http.Get("http://" + server + "/v1/backup" + query)
+		if err != nil {
+			t.Fatal(err)
+		}
+		content, err := io.ReadAll(answer.Body)
+		answer.Body.Close()
+		path := filepath.Join(t.TempDir(), "download")
+		if err := errors.Join(err, os.WriteFile(path, content, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		if isPlain := strings.Contains(string(content), "s3cret"); isPlain != wantsPlain {
+			t.Errorf("GET /v1/backup%s gives plain text: %t", query, isPlain)
+		}
+		if out, messages, exit := run(t, "backup", "inspect", path, "--identity", key); exit != 0 {
+			t.Errorf("GET /v1/backup%s can't be read: %s%s", query, out, messages)
+		}
 	}
 }

@@ -24,6 +24,7 @@ func TestBackupsContainALogUntilItOptsOut(t *testing.T) {
 	nextPoint(t, shop)
 	expect("backup verify . -o json", 0, `"topic": "orders"`, `"end": 1`)
 	expect("backup save -o json "+filepath.Join(t.TempDir(), "whole"), 0, `"topic": "orders"`, `"end": 1`)
+	expect("backup save --without-logs "+filepath.Join(t.TempDir(), "state"), 0, `only the metadata of 1 tracked topic, such as "orders"`)
 
 	expect("topics update orders --set log.backup=false", 0)
 	nextPoint(t, shop)

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -16,7 +17,7 @@ import (
 // Backup copies a backup of all groups of the cluster to w, through the first node that can collect
 // one. If groups can't be read, the error names them. Only ctx limits the time. Check the result
 // with recovery.Inspect.
-// The result isn't encrypted: see [Client.BackupKeys].
+// If the cluster has backup.encrypt_to, the result is encrypted for those keys, and must be decrypted for that check.
 func (c *Client) Backup(ctx context.Context, w io.Writer) error {
 	return c.BackupWith(ctx, w, BackupOptions{})
 }
@@ -79,7 +80,7 @@ type BackupKeys struct {
 	EncryptTo []string `json:"encrypt_to,omitempty"`
 }
 
-// BackupKeys returns the keys for which to encrypt the result of [Client.Backup] before storing it.
+// BackupKeys returns the keys for which the cluster encrypts its backups.
 func (c *Client) BackupKeys(ctx context.Context) (*BackupKeys, error) {
 	return Invoke(ctx, c, Operations.GetBackupKeys(), nil, nil)
 }
@@ -106,6 +107,10 @@ func (c *Client) AcceptBackupLosses(ctx context.Context) error {
 type BackupOptions struct {
 	// Partial leaves out the groups that can't be read, and lets such logs be short. recovery.Inspect names both.
 	Partial bool
+	// WithoutLogs leaves out the events of all topics.
+	WithoutLogs bool
+	// Unencrypted asks for plain text although the cluster has backup.encrypt_to.
+	Unencrypted bool
 	// Preparing is called about once a second before the first byte, on another goroutine, with the
 	// number of groups that have taken their snapshot and that of all groups. With it, an error
 	// during the transfer has its reason, too. A proxy must pass interim responses on. Optional.
@@ -122,6 +127,16 @@ func (c *Client) BackupWith(ctx context.Context, w io.Writer, o BackupOptions) e
 		return nil
 	}})
 	query := url.Values{"progress": {strconv.FormatBool(o.Preparing != nil)}, "partial": {strconv.FormatBool(o.Partial)}}
+	if o.WithoutLogs {
+		query.Set("without_logs", "true")
+	}
+	if o.Unencrypted {
+		query.Set("unencrypted", "true")
+		if err := c.download(ctx, callOf(Operations.GetBackup().Spec, query), w); !errors.Is(err, CodeInvalid) {
+			return err
+		}
+		query.Del("unencrypted") // a node of feature level 13 refuses the parameter, and always sends plain text
+	}
 	return c.download(ctx, callOf(Operations.GetBackup().Spec, query), w)
 }
 

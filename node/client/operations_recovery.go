@@ -9,9 +9,12 @@ func (operations) GetBackup() (op operation.Of[none, none]) {
 		Slow:    true,
 		Summary: "A backup of every Raft group of the cluster, including all writes acknowledged before the request.",
 		Description: "The node collects the groups from the nodes that have them. If groups can't be read, the error names them. The " +
-			"stream is checksummed and has an end: one that was cut off is refused by rivven-node backup inspect and restore.",
+			"stream is checksummed and has an end: one that was cut off is refused by rivven-node backup inspect and restore. If the cluster " +
+			"has backup.encrypt_to, the stream is encrypted for those keys with age.",
 		Parameters: []parameter{
 			{Name: "partial", Type: operation.Flag, Description: "Leave out the groups that can't be read."},
+			{Name: "without_logs", Type: operation.Flag, Description: "Leave out the events of all topics."},
+			{Name: "unencrypted", Type: operation.Flag, Description: "Send plain text although the cluster has backup.encrypt_to."},
 			{
 				Name: "progress", Type: operation.Flag,
 				Description: "While the groups take their snapshots, send an interim response 102 every second, with the header Rivven-Snapshots: " +
@@ -29,7 +32,7 @@ func (operations) GetBackupKeys() (op operation.Of[none, *BackupKeys]) {
 	op.Spec = declare(spec{
 		Route:   "GET /v1/backup/keys",
 		Needs:   operation.Admin,
-		Summary: "The public keys for which to encrypt a downloaded backup.",
+		Summary: "The public keys for which backups are encrypted.",
 		Answer:  "Whether the cluster encrypts, and this node's keys.",
 		Errors:  []int{504},
 	})

@@ -27,6 +27,12 @@ func (p *Plan) Apply(t Target) (*NewCluster, error) {
 	if err := t.check(); err != nil {
 		return nil, err
 	}
+	ownership := ownershipOf(t.DataDir)
+	cluster, err := p.apply(t)
+	return cluster, errors.Join(err, ownership.restore())
+}
+
+func (p *Plan) apply(t Target) (*NewCluster, error) {
 	cluster, err := finishInterrupted(t.DataDir)
 	if cluster != nil || err != nil {
 		return cluster, err

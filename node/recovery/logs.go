@@ -48,6 +48,8 @@ type Log struct {
 	// Missing counts those events, if the backup could find out where the log ended.
 	Short   string `json:"short,omitempty"`
 	Missing uint64 `json:"missing,omitempty"`
+	// IsDeleted means that it is short because its topic was deleted while the backup was taken. A restore deletes the topic.
+	IsDeleted bool `json:"deleted,omitempty"`
 	// Losses describes the events whose objects are damaged or missing.
 	Losses []string `json:"losses,omitempty"`
 
@@ -61,7 +63,7 @@ type Log struct {
 func logOf(r logcopy.Result) Log {
 	return Log{
 		Topic: r.Topic, TopicID: r.TopicID, Partition: r.Partition, Start: r.Start.Offset, End: r.End.Offset, Bytes: r.Bytes,
-		Short: r.Short, Missing: r.Missing, Folder: r.Folder, Survived: r.Survived,
+		Short: r.Short, Missing: r.Missing, IsDeleted: r.IsDeleted, Folder: r.Folder, Survived: r.Survived,
 	}
 }
 
@@ -69,7 +71,7 @@ func logOf(r logcopy.Result) Log {
 func withoutLogs(topics []string, logs []Log) []string {
 	saved := map[string]bool{}
 	for i := range logs {
-		if logs[i].Short == "" || logs[i].End > 0 {
+		if logs[i].Short == "" || logs[i].End > 0 || logs[i].IsDeleted {
 			saved[logs[i].Topic] = true
 		}
 	}

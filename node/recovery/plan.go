@@ -130,11 +130,12 @@ type dataDirectory struct {
 	// bases has the snapshot that the plan chose for each group. Choosing it reads the whole state.
 	bases map[string]*logstore.SnapshotRef
 
-	progress progressMeter
+	progress  progressMeter
+	ownership ownership
 }
 
 func (s *dataDirectory) close() error {
-	return errors.Join(s.files.Checkpoints().Close(), s.store.Close())
+	return errors.Join(s.files.Checkpoints().Close(), s.store.Close(), s.ownership.restore())
 }
 
 func openDataDirectory(dir string, nodeID uint64, now time.Time) (*dataDirectory, error) {
@@ -149,15 +150,16 @@ func openDataDirectory(dir string, nodeID uint64, now time.Time) (*dataDirectory
 		return nil, fmt.Errorf("%w: %s has state files of version 0.3 or 0.4: start the node once, which converts them "+
 			"even without its peers, or recover with the old program", ErrUnusable, dir)
 	}
+	ownership := ownershipOf(dir)
 	store, err := logstore.OpenBolt(dir, logstore.BoltOptions{NodeID: nodeID, NowMs: uint64(now.UnixMilli())})
 	if err != nil {
-		return nil, err
+		return nil, errors.Join(err, ownership.restore())
 	}
 	files, err := statewiring.Open(filepath.Join(dir, SnapshotsDirectory), store.Groups(), 0, actors.NoMetrics)
 	if err != nil {
-		return nil, errors.Join(err, store.Close())
+		return nil, errors.Join(err, store.Close(), ownership.restore())
 	}
-	return &dataDirectory{store: store, files: files, bases: map[string]*logstore.SnapshotRef{}}, nil
+	return &dataDirectory{store: store, files: files, ownership: ownership, bases: map[string]*logstore.SnapshotRef{}}, nil
 }
 
 func (s *dataDirectory) plan(now time.Time) (*Plan, error) {

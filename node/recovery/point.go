@@ -32,19 +32,22 @@ func (point restorePoint) restoreAll(ctx context.Context, st *staging, logs *log
 	if err := point.beginLogs(ctx, logs); err != nil { // a refusal comes before the long download
 		return nil, err
 	}
-	cluster, err := st.readPoint(ctx, point.Reader)
+	machine := &metadata.Machine{}
+	cluster, err := st.readPoint(ctx, point.Reader, machine)
 	if err != nil {
 		return nil, err
 	}
 	cluster.Logs, err = point.writeLogs(ctx, logs)
+	if err != nil {
+		return nil, err
+	}
 	cluster.TrackedTopics = withoutLogs(cluster.TrackedTopics, cluster.Logs)
-	return cluster, err
+	return cluster, st.deleteTopics(machine.State(), cluster)
 }
 
 // readPoint writes the snapshot and the log of each group, which its replica applies when it starts. The
 // metadata are needed here, so they are applied at once.
-func (st *staging) readPoint(ctx context.Context, point *points.Reader) (*NewCluster, error) {
-	machine := &metadata.Machine{}
+func (st *staging) readPoint(ctx context.Context, point *points.Reader, machine *metadata.Machine) (*NewCluster, error) {
 	replayed, err := statewiring.Replay(ctx, point, point.Chains[0], machine, nil)
 	if err != nil {
 		return nil, err

@@ -25,6 +25,8 @@ func Reset(dir string, now time.Time) (archive string, err error) {
 	if _, err := os.Stat(dir); err != nil {
 		return "", fmt.Errorf("%w in %s: %w", ErrNoState, dir, err)
 	}
+	ownership := ownershipOf(dir)
+	defer func() { err = errors.Join(err, ownership.restore()) }()
 	lock, err := logstore.LockDirectory(dir)
 	if err != nil {
 		return "", err

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,6 +46,8 @@ func restore(ctx context.Context, t Target, from restorable) (cluster *NewCluste
 	if err != nil {
 		return nil, err
 	}
+	ownership := ownershipOf(t.DataDir)
+	defer func() { err = errors.Join(err, ownership.restore(cmp.Or(cluster, &NewCluster{}).Logs...)) }()
 	// What the lock adds to the directory is removed again after a failure.
 	var added []string
 	for _, path := range []string{filepath.Join(t.DataDir, lockName), t.DataDir} {
@@ -139,5 +142,5 @@ func (f backupFile) restoreAll(_ context.Context, st *staging, logs *logcopy.Res
 	}
 	cluster.Gaps = r.gaps()
 	cluster.Logs = r.logs
-	return cluster, nil
+	return cluster, st.deleteTopics(r.metadata, cluster)
 }

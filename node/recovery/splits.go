@@ -8,11 +8,9 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/status/repairnotes"
 	"github.com/hupe1980/rivven-cluster/node/internal/keyspace"
-	"github.com/hupe1980/rivven-cluster/raftactor/wire"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -160,10 +158,8 @@ func (l *layout) add(command proto.Message) error {
 	if err != nil {
 		return err
 	}
-	l.state, l.added = next, append(l.added, &raftpb.Entry{
-		Index: new(l.nextIndex()), Term: new(l.meta.LastTerm), Type: raftpb.EntryNormal.Enum(),
-		Data: wire.AppendEntry(nil, 0, 0, nil, consensus.Pack(command)),
-	})
+	l.added = append(l.added, commandEntry(l.nextIndex(), l.meta.LastTerm, command))
+	l.state = next
 	return nil
 }
 

@@ -54,6 +54,8 @@ type NewCluster struct {
 	WithoutGroups []string `json:"without_groups,omitempty"` // see Target.WithoutGroups
 	Archive       string   `json:"archive,omitempty"`        // path of the old data
 	Logs          []Log    `json:"logs,omitempty"`           // that a restore has written, or found on the node
+	// DeletedTopics were deleted while the backup was taken, so the new cluster doesn't have them.
+	DeletedTopics []string `json:"deleted_topics,omitempty"`
 	Gaps
 }
 

@@ -57,6 +57,28 @@ func (c *cluster) readTopics(ctx context.Context) (keys []logcopy.Key, _ error) 
 	}
 }
 
+// deletions finds out whether the topics of failed logs have been deleted. It asks the metadata's majority.
+type deletions struct {
+	c       *cluster
+	byTopic map[string]bool // by id: whether the topic is known to be deleted
+}
+
+// explain reports whether a log has failed because its topic no longer exists. In doubt, the topic exists.
+func (d *deletions) explain(ctx context.Context, l *liveLog) bool {
+	if l.err == nil {
+		return false
+	}
+	if isDeleted := d.byTopic[l.TopicID]; isDeleted || !l.isHopeless() {
+		return isDeleted
+	}
+	found, _, err := query[*metadata.TopicView](ctx, d.c, d.c.self.replica(d.c.own), &metadata.GetTopic{Name: l.Topic}, d.c.timeout)
+	isReplaced := err == nil && hex.EncodeToString(found.GetTopic().GetId()) != l.TopicID
+	d.byTopic[l.TopicID] = isReplaced || isRefusedAs(err, metadata.ReasonNotFound)
+	return d.byTopic[l.TopicID]
+}
+
+func (c *cluster) newDeletions() *deletions { return &deletions{c: c, byTopic: map[string]bool{}} }
+
 // liveLog is what a backup has learned about a log in the cluster.
 type liveLog struct {
 	logcopy.Log // only its key until hasEnd is set

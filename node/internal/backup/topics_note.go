@@ -66,7 +66,7 @@ func summarize(logs []*points.Log) (topics []client.BackupTopic, short string) {
 			topics = append(topics, client.BackupTopic{Topic: l.Topic})
 		}
 		one := client.BackupTopic{Logs: 1, Events: l.End.Offset - l.Start.Offset, Bytes: l.Bytes, Missing: l.Missing}
-		if l.Short != "" {
+		if l.Short != "" && !l.IsDeleted {
 			one.Short = 1
 			short = cmp.Or(short, fmt.Sprintf("%v, which ends at offset %d: %s", l.Key, l.End.Offset, l.Short))
 		}

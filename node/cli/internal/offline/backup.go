@@ -37,7 +37,7 @@ func (a program) backup() *cobra.Command {
 func (a program) backupSave() *cobra.Command {
 	var o command.Connection
 	var timeout time.Duration
-	var partial, quiet, compress, unencrypted bool
+	var partial, withoutLogs, quiet, compress, unencrypted bool
 	var encryptTo []string
 	c := &cobra.Command{
 		Use: "save FILE", Short: "Save the state of the whole cluster, with all that was acknowledged before", Args: cobra.ExactArgs(1),
@@ -47,7 +47,8 @@ the command started. FILE appears once the backup is complete and verified. If t
 has the setting backup.encrypt_to, FILE is encrypted for those keys.
 
 The logs of all topics follow the groups, except for those with log.backup=false. If a group or
-a log can't be read, the command fails and names it. With --partial it saves the others.`,
+a log can't be read, the command fails and names it. With --partial it saves the others. A topic
+that is deleted meanwhile is left out and named.`,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
 			recipients, err := packing.ParseRecipients(encryptTo)
 			if err != nil {
@@ -62,17 +63,21 @@ a log can't be read, the command fails and names it. With --partial it saves the
 				}
 			}
 			pack := func(w io.Writer) (io.WriteCloser, error) { return recipients.Writer(w, compress) }
-			ctx, cancel := context.WithTimeout(ctx, timeout)
-			defer cancel()
-			options, progress := client.BackupOptions{Partial: partial}, io.Discard
+			ctx, watch := watchProgress(ctx, timeout)
+			defer watch.stop()
+			options := client.BackupOptions{Partial: partial, WithoutLogs: withoutLogs, Unencrypted: true} // pack encrypts it
+			progress := io.Writer(watch)
 			if !quiet {
 				report := a.Progress()
-				options.Preparing = func(ready, groups int) { report("%d of %d groups have taken a snapshot", ready, groups) }
-				progress = &copyProgress{report: report}
+				options.Preparing = func(ready, groups int) {
+					watch.noteReady(ready)
+					report("%d of %d groups have taken a snapshot", ready, groups)
+				}
+				progress = io.MultiWriter(watch, &copyProgress{report: report})
 			}
 			summary, err := saveBackup(ctx, c, args[0], options, progress, pack)
 			if err != nil {
-				return err
+				return watch.explain(ctx, err)
 			}
 			return a.Print(summary, func(b *bytes.Buffer) {
 				a.backupTable(b, summary)
@@ -83,7 +88,8 @@ a log can't be read, the command fails and names it. With --partial it saves the
 		}),
 	}
 	o.Flags(c)
-	c.Flags().DurationVar(&timeout, "backup-timeout", time.Hour, "how long all of it may take")
+	c.Flags().DurationVar(&timeout, "backup-timeout", time.Hour, "how long it may make no progress")
+	c.Flags().BoolVar(&withoutLogs, "without-logs", false, "leave out the events of all topics")
 	c.Flags().BoolVar(&partial, "partial", false, "save the backup even if groups or logs are missing")
 	c.Flags().BoolVar(&compress, "compress", false, "compress FILE with Zstandard")
 	c.Flags().StringArrayVar(&encryptTo, "encrypt-to", nil, "encrypt FILE for this public key instead of the\ncluster's; can be repeated")
@@ -123,7 +129,7 @@ func saveBackup(ctx context.Context, c *client.Client, path string, options clie
 			return fmt.Errorf("the backup lacks the groups %s, because node %d runs a version that sends only its own: ask a node that is upgraded, or use --partial",
 				groupList(summary.Missing), summary.NodeID)
 		}
-		if topics := summary.UnsavedTopics; len(topics) > 0 && !options.Partial {
+		if topics := summary.UnsavedTopics; len(topics) > 0 && !options.Partial && !options.WithoutLogs {
 			return fmt.Errorf("the backup lacks the events of %s, such as %q: ask a node that is upgraded, or use --partial",
 				plural.Of(len(topics), "topic"), topics[0])
 		}

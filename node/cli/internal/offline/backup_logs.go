@@ -43,7 +43,7 @@ func (a program) writeLogs(b *bytes.Buffer, logs []recovery.Log) {
 			for _, loss := range l.Losses {
 				losses = append(losses, name+": "+loss)
 			}
-			if l.Short != "" {
+			if l.Short != "" && !l.IsDeleted {
 				shorts = append(shorts, fmt.Sprintf("%s is short, and ends at offset %d: %s", name, l.End, l.Short))
 			}
 		}
@@ -54,6 +54,11 @@ func (a program) writeLogs(b *bytes.Buffer, logs []recovery.Log) {
 	b.WriteByte('\n')
 	writeProblems(b, losses)
 	writeProblems(b, shorts)
+	var deleted []string
+	for _, name := range recovery.DeletedTopics(logs) {
+		deleted = append(deleted, fmt.Sprintf("topic %q was deleted during the backup, so a restore leaves it out", name))
+	}
+	writeProblems(b, deleted)
 	if len(shorts) > 0 {
 		b.WriteString("after a restore, consumers and groups that are past the end of a short log stop until you reset them; an earlier backup may have it whole\n")
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/api/enroll"
+	"github.com/hupe1980/rivven-cluster/node/internal/start/datadir"
 	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
 )
@@ -156,6 +157,7 @@ With --renew, the files of a node whose certificate has expired are replaced.`,
 					return fmt.Errorf("%s exists and is kept: replace it with --renew, or choose another directory with --out; the token is still valid", filepath.Join(out, name))
 				}
 			}
+			owner := datadir.OwnerOf(out)
 			if err := checkWritable(out); err != nil {
 				return fmt.Errorf("%w; the token is still valid", err)
 			}
@@ -163,7 +165,7 @@ With --renew, the files of a node whose certificate has expired are replaced.`,
 			if err != nil {
 				return err
 			}
-			files, err := writeNew(out, newFile{CAFile, bundle.CA, 0o644, renew}, newFile{certFile, bundle.Certificate, 0o644, renew}, newFile{keyFile, bundle.Key, 0o600, renew})
+			files, err := writeForNode(owner, out, newFile{CAFile, bundle.CA, 0o644, renew}, newFile{certFile, bundle.Certificate, 0o644, renew}, newFile{keyFile, bundle.Key, 0o600, renew})
 			if err != nil {
 				return err
 			}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/text/keyfile"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
+	"github.com/hupe1980/rivven-cluster/node/internal/start/datadir"
 	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
 )
@@ -157,7 +158,7 @@ func NodeFiles(ca *certs.CA, id uint64, dir string, o CertOptions) ([]string, er
 	if err != nil {
 		return nil, err
 	}
-	return writeNew(dir, newFile{CAFile, ca.CertificatePEM(), 0o644, false}, newFile{certFile, certificate, 0o644, o.renew}, newFile{keyFile, key, 0o600, o.renew})
+	return writeForNode(datadir.OwnerOf(dir), dir, newFile{CAFile, ca.CertificatePEM(), 0o644, false}, newFile{certFile, certificate, 0o644, o.renew}, newFile{keyFile, key, 0o600, o.renew})
 }
 
 // certifiedHosts returns the names and addresses in the certificate of a directory, none where there is no such certificate.
@@ -174,6 +175,12 @@ type newFile struct {
 	data    []byte
 	mode    fs.FileMode
 	replace bool // where the file exists
+}
+
+// writeForNode is writeNew for the certificate of a node, which must be able to read it even if root has written it.
+func writeForNode(owner datadir.Owner, dir string, files ...newFile) ([]string, error) {
+	written, err := writeNew(dir, files...)
+	return written, errors.Join(err, owner.Take(written...))
 }
 
 // writeNew writes files that must not exist yet, for a key that is overwritten is lost, except those to be replaced. A file that has

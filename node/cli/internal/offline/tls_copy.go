@@ -11,6 +11,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/pacing/realtime"
 	"github.com/hupe1980/rivven-cluster/internal/text/keyfile"
+	"github.com/hupe1980/rivven-cluster/node/internal/start/datadir"
 	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
 )
 
@@ -60,11 +61,12 @@ func copyCertificate(sources [3]string, dir string) (written []string, err error
 	if _, err := keyfile.Pair(data[1], data[2]); err != nil {
 		return nil, fmt.Errorf("%s with %s: %w", sources[1], sources[2], err)
 	}
+	owner := datadir.OwnerOf(dir)
 	if err := wholefile.MakeDir(dir); err != nil {
 		return nil, err
 	}
 	if err := wholefile.Replace(changed...); err != nil {
 		return nil, err
 	}
-	return written, nil
+	return written, owner.Take(written...)
 }

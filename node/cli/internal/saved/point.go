@@ -137,8 +137,8 @@ func (p *Point) Verify(ctx context.Context) (v Verified, err error) {
 	p.ShowProgress(p.Chains, p.Logs...)
 	hasLogs, hasShortLogs := map[string]bool{}, map[string]bool{}
 	for _, l := range p.Logs {
-		hasLogs[l.Topic] = hasLogs[l.Topic] || !l.WasNeverRead()
-		hasShortLogs[l.Topic] = hasShortLogs[l.Topic] || l.Short != ""
+		hasLogs[l.Topic] = hasLogs[l.Topic] || !l.WasNeverRead() || l.IsDeleted
+		hasShortLogs[l.Topic] = hasShortLogs[l.Topic] || l.Short != "" && !l.IsDeleted
 	}
 	err = p.withBench(ctx, func(b *bench) error {
 		if missing := statewiring.MissingInPoint(p.Reader, b.metadata); len(missing) > 0 {

@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/backups/packing"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/api/admin/internal/backend"
 	"github.com/hupe1980/rivven-cluster/node/internal/backup"
@@ -34,15 +35,20 @@ const (
 func (s backupHandlers) getBackup(w http.ResponseWriter, r *http.Request) error {
 	partial, partialErr := flag(r, "partial")
 	progress, progressErr := flag(r, "progress")
-	if err := errors.Join(partialErr, progressErr); err != nil {
+	withoutLogs, logsErr := flag(r, "without_logs")
+	if err := errors.Join(partialErr, progressErr, logsErr); err != nil {
 		return err
 	}
 	if s.cfg.Self.ClusterID() == "" {
 		return &client.Error{Code: client.CodeUnavailable, Message: "this node has no state yet"}
 	}
+	recipients, err := s.recipientsFor(w, r)
+	if err != nil {
+		return err
+	}
 	head := recovery.Header{ClusterID: s.cfg.Self.ClusterID(), ClusterName: s.cfg.Self.ClusterName, NodeID: s.cfg.Self.ID, Created: time.Now().UTC()}
 	out := &backupWriter{w: w, control: http.NewResponseController(w)}
-	pid, request := s.backupActor(), backup.Next{Partial: partial, Timeout: s.cfg.RequestTimeout}
+	pid, request := s.backupActor(), backup.Next{Partial: partial, WithoutLogs: withoutLogs, Timeout: s.cfg.RequestTimeout}
 	defer func() { s.cfg.System.Root.Send(pid, &backup.Cancel{ID: request.ID}) }()
 	parts := &backupParts{part: &backup.Part{}, ask: func() (*backup.Part, error) {
 		ctx, cancel := context.WithTimeout(r.Context(), backupStall)
@@ -69,7 +75,7 @@ func (s backupHandlers) getBackup(w http.ResponseWriter, r *http.Request) error 
 		w.Header().Set("Trailer", "Rivven-Error")
 	}
 	w.WriteHeader(http.StatusOK)
-	if err := parts.write(out, head); err != nil {
+	if err := parts.writeEncrypted(out, head, recipients); err != nil {
 		s.log.Warn("backup aborted", zap.Error(err))
 		if !progress {
 			panic(http.ErrAbortHandler)
@@ -82,6 +88,24 @@ func (s backupHandlers) getBackup(w http.ResponseWriter, r *http.Request) error 
 		w.Header().Set("Rivven-Error", string(trailer))
 	}
 	return nil
+}
+
+// recipientsFor returns the keys for which a download is encrypted. There are none only if the cluster doesn't encrypt its
+// backups, or the request asks for plain text.
+func (s backupHandlers) recipientsFor(w http.ResponseWriter, r *http.Request) (packing.Recipients, error) {
+	if unencrypted, err := flag(r, "unencrypted"); err != nil || unencrypted {
+		return nil, err
+	}
+	keys, err := s.getKeys(w, r)
+	if err != nil {
+		return nil, err
+	}
+	if keys.Encrypted && len(keys.EncryptTo) == 0 {
+		const message = "the cluster encrypts its backups, but this node can't name the keys of backup.encrypt_to: " +
+			"ask another node, or ask for plain text with unencrypted=true"
+		return nil, &client.Error{Code: client.CodeRefused, Message: message}
+	}
+	return packing.ParseRecipients(keys.EncryptTo)
 }
 
 func (s backupHandlers) getKeys(_ http.ResponseWriter, r *http.Request) (*client.BackupKeys, error) {
@@ -161,6 +185,17 @@ func (p *backupParts) Read(b []byte) (int, error) {
 	n := copy(b, p.part.Data)
 	p.part.Data = p.part.Data[n:]
 	return n, nil
+}
+
+func (p *backupParts) writeEncrypted(out io.Writer, head recovery.Header, recipients packing.Recipients) error {
+	encrypted, err := recipients.Writer(out, false)
+	if err != nil {
+		return err
+	}
+	if err := p.write(encrypted, head); err != nil {
+		return err
+	}
+	return encrypted.Close()
 }
 
 func (p *backupParts) write(out io.Writer, head recovery.Header) error {
