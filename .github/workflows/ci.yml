@@ -56,7 +56,7 @@ jobs:
       fail-fast: false
       matrix:
         steps: # bash .ci/run --list describes them
-          - app_seeds builds tools ring node
+          - seeds app_seeds builds tools ring node
           - hunts scenarios kit properties
           - docs examples networks tcp processes
           - kafka_clients

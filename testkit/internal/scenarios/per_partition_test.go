@@ -167,51 +167,53 @@ func playPerPartition(t *testing.T, partitions uint32, asFunction bool, script f
 	})
 }
 
-func eachSize(t *testing.T, script func(*testkit.World, *partitionRuns)) {
-	for _, partitions := range []uint32{12, 200} {
-		t.Run(fmt.Sprint(partitions), func(t *testing.T) { playPerPartition(t, partitions, false, script) })
-	}
+func TestScenarioPerPartitionAfterKills(t *testing.T) {
+	playPerPartition(t, 12, false, killOneNodeOften)
+}
+
+func TestScenarioPerPartitionAfterAJoin(t *testing.T) { playPerPartition(t, 12, false, joinANode) }
+
+func TestScenarioPerPartitionInPauses(t *testing.T) { playPerPartition(t, 12, false, pauseEachNode) }
+
+func TestScenarioLargePerPartitionKind(t *testing.T) {
+	t.Run("kills", func(t *testing.T) { playPerPartition(t, 200, false, killOneNodeOften) })
+	t.Run("join", func(t *testing.T) { playPerPartition(t, 200, false, joinANode) })
+	t.Run("pauses", func(t *testing.T) { playPerPartition(t, 200, false, pauseEachNode) })
 }
 
 // The same node is killed again and again, so neither the backoff of transfers nor the guard against crashes may slow this down.
-func TestScenarioPerPartitionAfterKills(t *testing.T) {
-	eachSize(t, func(w *testkit.World, s *partitionRuns) {
-		victim, share := w.Node(2), int(s.kind.Partitions+4)/5
-		for range 3 {
-			before := s.starts
-			victim.Crash(testkit.KeepPageCache)
-			w.Await("per partition: the actors are back within a second of a kill", time.Second, s.allRun)
-			w.RunFor(20 * time.Second)
-			s.t.Logf("%d starts after a kill", s.starts-before)
-			moved := s.moves("after a return", victim.Restart)
-			w.Require("per partition: few actors move", moved <= 2*share, "%d have moved for a share of %d", moved, share)
-		}
-	})
+func killOneNodeOften(w *testkit.World, s *partitionRuns) {
+	victim, share := w.Node(2), int(s.kind.Partitions+4)/5
+	for range 3 {
+		before := s.starts
+		victim.Crash(testkit.KeepPageCache)
+		w.Await("per partition: the actors are back within a second of a kill", time.Second, s.allRun)
+		w.RunFor(20 * time.Second)
+		s.t.Logf("%d starts after a kill", s.starts-before)
+		moved := s.moves("after a return", victim.Restart)
+		w.Require("per partition: few actors move", moved <= 2*share, "%d have moved for a share of %d", moved, share)
+	}
 }
 
-func TestScenarioPerPartitionAfterAJoin(t *testing.T) {
-	eachSize(t, func(w *testkit.World, s *partitionRuns) {
-		s.moves("after a join", func() { w.AddNode().Restart() })
-		before := s.starts
-		w.RunFor(time.Minute)
-		w.Require("per partition: an even spread stays", s.starts == before, "%d actors have started", s.starts-before)
-	})
+func joinANode(w *testkit.World, s *partitionRuns) {
+	s.moves("after a join", func() { w.AddNode().Restart() })
+	before := s.starts
+	w.RunFor(time.Minute)
+	w.Require("per partition: an even spread stays", s.starts == before, "%d actors have started", s.starts-before)
 }
 
-func TestScenarioPerPartitionInPauses(t *testing.T) {
-	eachSize(t, func(w *testkit.World, s *partitionRuns) {
-		before := s.starts
-		for _, n := range w.Nodes() {
-			n.Pause(time.Second)
-			w.RunFor(7 * time.Second)
-		}
-		w.Require("per partition: a pause of a second moves nothing", s.starts == before, "%d actors have started", s.starts-before)
-		s.mayOverlap = true
-		w.Node(3).Pause(10 * time.Second)
-		w.Await("per partition: the actors leave a frozen node", 6*time.Second, s.allRun)
-		w.RunUntil(func() bool { return !w.Node(3).Paused() }, 10*time.Second)
-		s.moves("after a thaw", func() {})
-	})
+func pauseEachNode(w *testkit.World, s *partitionRuns) {
+	before := s.starts
+	for _, n := range w.Nodes() {
+		n.Pause(time.Second)
+		w.RunFor(7 * time.Second)
+	}
+	w.Require("per partition: a pause of a second moves nothing", s.starts == before, "%d actors have started", s.starts-before)
+	s.mayOverlap = true
+	w.Node(3).Pause(10 * time.Second)
+	w.Await("per partition: the actors leave a frozen node", 6*time.Second, s.allRun)
+	w.RunUntil(func() bool { return !w.Node(3).Paused() }, 10*time.Second)
+	s.moves("after a thaw", func() {})
 }
 
 func TestScenarioPerPartitionNeverOverlapsInPlannedMoves(t *testing.T) {
