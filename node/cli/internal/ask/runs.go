@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -114,6 +115,22 @@ type runStep struct {
 	Reused     bool   `json:"reused,omitempty"`
 	Detached   bool   `json:"detached,omitempty"`
 	Retries    int    `json:"retries,omitempty"`
+
+	// closed says why a step without an outcome isn't open.
+	closed string
+}
+
+// closeSteps marks the steps that have no outcome, and will never get one. A timer has none once it is cancelled.
+func closeSteps(steps []runStep, isRunOpen bool) {
+	for number := range steps {
+		if !isRunOpen && steps[number].closed == "" {
+			steps[number].closed = "abandoned"
+		}
+		target, err := strconv.Atoi(steps[number].Name)
+		if steps[number].Sort == "cancellation" && err == nil && target >= 0 && target < number && steps[target].Sort == "timer" {
+			steps[target].closed = fmt.Sprintf("stopped by step %d", number)
+		}
+	}
 }
 
 // summary returns the outcome, followed by what else has happened to the step.
@@ -141,7 +158,7 @@ func (s runStep) outcome() string {
 	case s.Ended.IsZero() && s.Detached:
 		return "detached"
 	case s.Ended.IsZero() && s.Sort != "patch" && s.Sort != "cancellation" && s.Sort != "update":
-		return "open"
+		return cmp.Or(s.closed, "open")
 	}
 	return cmp.Or(s.Result, "done")
 }
@@ -201,7 +218,8 @@ func (a runCommands) show(o *command.Connection) *cobra.Command {
 			return a.Print(r, func(b *bytes.Buffer) {
 				var about rows
 				about.add(true, "started", "%s, with version %d", r.Started.Format(time.RFC3339), r.Version)
-				about.add(r.Text != "", "status", "%s", r.Text)
+				isOpen := r.Phase == "running" || r.Phase == "parked"
+				about.add(r.Text != "" && isOpen, "status", "%s", r.Text) // after the end it may still say that the run waits
 				about.add(len(r.Attributes) > 0, "attributes", "%s", r.attributes())
 				about = append(about, r.troubles(args[0])...)
 				about.add(r.JournalError != "", "steps", "not shown: %s", r.JournalError)
@@ -210,6 +228,7 @@ func (a runCommands) show(o *command.Connection) *cobra.Command {
 					return
 				}
 				t := command.Table{Header: []string{"STEP", "SORT", "NAME", "KEY", "OUTCOME"}}
+				closeSteps(r.Journal, isOpen)
 				for number, s := range r.Journal {
 					t.Row(number, s.Sort, cmp.Or(s.Name, "-"), cmp.Or(s.Key, "-"), s.summary())
 				}

@@ -107,7 +107,10 @@ func writeDiagnosis(b *bytes.Buffer, d *client.Diagnosis, color bool) {
 // StatusTables shows a status; admin, where given, are the nodes' admin addresses. Where width is not 0, the less important columns
 // are left out until the tables are at most that wide.
 func StatusTables(b *bytes.Buffer, s *client.Status, admin map[uint64]string, width int, color bool) {
-	leader := command.LeaderCell(s.Leader).Text
+	leader := "unknown" // other nodes may have one
+	if s.Leader != 0 {
+		leader = fmt.Sprint(s.Leader)
+	}
 	fmt.Fprintf(b, "cluster %s, leader %s, term %d\n\n", orNone(s.ClusterID), leader, s.Term)
 	if s.Backup != nil {
 		b.WriteString(backupLine(s.Backup) + "\n\n")

@@ -2,7 +2,9 @@ package ask
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
@@ -50,11 +52,21 @@ func (p *recordPrinter) lineOf(r *client.Record) string {
 	if r.Cut {
 		mark("cut, value of " + plural.Bytes(int64(r.ValueSize)))
 	}
-	fmt.Fprintf(&line, "  %s  %s", shownBytes(r.KeyBytes()), shownBytes(r.ValueBytes()))
+	fmt.Fprintf(&line, "  %s  %s", shownName(r.KeyBytes()), shownBytes(r.ValueBytes()))
 	for _, h := range r.Headers {
-		fmt.Fprintf(&line, "\n    %s: %s", shownBytes(h.KeyBytes()), shownBytes(h.ValueBytes()))
+		fmt.Fprintf(&line, "\n    %s: %s", shownName(h.KeyBytes()), shownBytes(h.ValueBytes()))
 	}
 	return line.String()
+}
+
+// shownName quotes a key or a header's name that would look like another, because it begins or ends with a blank or
+// contains an invisible character.
+func shownName(b []byte) string {
+	isInvisible := func(r rune) bool { return unicode.Is(unicode.Cf, r) && !unicode.Is(unicode.Bidi_Control, r) }
+	if name := string(b); name != strings.TrimSpace(name) || strings.ContainsFunc(name, isInvisible) {
+		return strconv.Quote(name)
+	}
+	return shownBytes(b)
 }
 
 func shownBytes(b []byte) string {

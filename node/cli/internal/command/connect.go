@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -146,6 +147,10 @@ func (o *Connection) Asking(run func(ctx context.Context, c *client.Client, args
 		}
 		if _, ok := errors.AsType[x509.HostnameError](err); ok {
 			return fmt.Errorf("%w\nask the node by a name in its certificate, or make one for this address with \"rivven-node tls cert create --renew --host ADDRESS\"", err)
+		}
+		dial, _ := errors.AsType[*net.OpError](err)
+		if errors.Is(err, client.CodeUnreachable) && errors.Is(err, context.DeadlineExceeded) && (dial == nil || dial.Op != "dial") {
+			return fmt.Errorf("%w\nthe node may be waiting for others: see \"rivven-node status\", or raise --timeout", err)
 		}
 		if errors.Is(err, client.CodeUnreachable) {
 			return fmt.Errorf("%w\nstart the node, or name another one with --server or %s", err, serverVariable)

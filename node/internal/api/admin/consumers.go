@@ -17,7 +17,11 @@ const consumersAtOnce = 16
 func (s topicHandlers) listConsumers(_ http.ResponseWriter, r *http.Request) (*client.Consumers, error) {
 	ctx, cancel := forLags(r)
 	defer cancel()
-	return s.describeConsumers(ctx, teamOf(r)), nil
+	all := s.describeConsumers(ctx, teamOf(r))
+	if len(all.Consumers) == 0 && !teamOf(r).isLimited() {
+		return all, s.confirmNone()
+	}
+	return all, nil
 }
 
 // describeConsumers has none for a team, because the app's consumers belong to no team.

@@ -3,6 +3,7 @@ package admin
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/hupe1980/rivven-cluster/node/client"
@@ -61,4 +62,15 @@ func (s *Server) refuseWhileDown(next http.Handler) http.Handler {
 		}
 		next.ServeHTTP(w, r)
 	})
+}
+
+// adviseForDev names the command that starts a node of dev.
+func adviseForDev(d *client.Diagnosis) {
+	d.Findings = slices.Clone(d.Findings)
+	for i := range d.Findings {
+		f := &d.Findings[i]
+		if rest, ok := strings.CutPrefix(f.NextStep, "start it,"); ok && len(f.Nodes) == 1 {
+			f.NextStep = fmt.Sprintf(`start it with "rivven-node dev start %d",%s`, f.Nodes[0], rest)
+		}
+	}
 }

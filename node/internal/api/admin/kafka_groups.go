@@ -41,7 +41,18 @@ func (s topicHandlers) listKafkaGroups(_ http.ResponseWriter, r *http.Request) (
 	ctx, cancel := forLags(r)
 	defer cancel()
 	groups, err := s.describeGroups(ctx, teamOf(r), topics)
+	if err == nil && len(groups) == 0 {
+		err = s.confirmNone()
+	}
 	return &client.KafkaGroups{Groups: groups}, err
+}
+
+// confirmNone fails if the node has lost the majority. An empty list from its own copy of the metadata is then no evidence.
+func (s topicHandlers) confirmNone() error {
+	if s.cfg.Health.LostQuorum == nil || s.cfg.Health.LostQuorum() == "" {
+		return nil
+	}
+	return &client.Error{Code: client.CodeUnavailable, Message: "this node knows of none, but can't ask a majority"}
 }
 
 // describeGroups returns the groups that read one of some topics, or all groups if there are no topics.

@@ -1,7 +1,9 @@
 package admin
 
 import (
+	"cmp"
 	"net/http"
+	"slices"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
@@ -10,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/internal/api/admin/internal/backend"
 	"github.com/hupe1980/rivven-cluster/node/internal/backup"
 	"github.com/hupe1980/rivven-cluster/node/internal/health/survey"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
 // getStatus also answers if the node has not joined a cluster, or has lost its quorum or its leader: the diagnosis says so.
@@ -45,6 +48,10 @@ func (s statusHandlers) getStatus(_ http.ResponseWriter, r *http.Request) (*clie
 			State: survey.StateName(m.GetState()), RaftRole: roleName(raft.GetRole()), AppliedIndex: raft.GetApplied(),
 		})
 	}
+	addUnseen(&status, o.nodes)
+	if s.dev != nil {
+		adviseForDev(&status.Diagnosis)
+	}
 	detail.addTopics(&status, o.view)
 	for _, k := range o.kinds {
 		kind := kindStatusOf(k)
@@ -52,6 +59,29 @@ func (s statusHandlers) getStatus(_ http.ResponseWriter, r *http.Request) (*clie
 		status.Kinds = append(status.Kinds, kind)
 	}
 	return &status, nil
+}
+
+// addUnseen lists the registered nodes that the membership lacks. A node that has restarted has never seen one that was down
+// by then, and would otherwise report "2 of 2 alive" for a cluster of three.
+func addUnseen(status *client.Status, registered []*metadata.Node) {
+	isListed := map[uint64]bool{}
+	for i := range status.Nodes {
+		isListed[status.Nodes[i].ID] = true
+	}
+	for _, n := range registered {
+		if isListed[n.GetNodeId()] {
+			continue
+		}
+		state := client.StateUnknown
+		if n.GetState() == metadata.NodeState_NODE_STATE_LEFT {
+			state = client.StateLeft
+		}
+		status.Nodes = append(status.Nodes, client.Node{
+			ID: n.GetNodeId(), Name: n.GetName(), Address: n.GetAddress(), GossipAddress: n.GetGossipAddress(), Draining: n.GetDrain(),
+			State: state, RaftRole: client.RoleUnknown,
+		})
+	}
+	slices.SortFunc(status.Nodes, func(a, b client.Node) int { return cmp.Compare(a.ID, b.ID) })
 }
 
 func (s statusHandlers) getPrograms(_ http.ResponseWriter, r *http.Request) (*schema.Programs, error) {

@@ -206,7 +206,7 @@ func (s *Shop) run(others []ringactor.Kind) {
 	}
 	t.Cleanup(func() { _ = n.Shutdown(context.Background()) })
 	s.Node, s.order = n, kinds[0]
-	if s.Admin, err = client.New(client.Config{Addresses: []string{s.AdminAddress()}, Token: AdminToken}); err != nil {
+	if s.Admin, err = client.New(client.Config{Addresses: []string{s.AdminURL()}, Token: AdminToken, TLS: s.adminTLS()}); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(s.Admin.Close)

@@ -220,6 +220,9 @@ func TestTeamInBrowser(t *testing.T) {
 	u.rows(".list", shownID)
 	u.lacks(".list button", "Abort")
 	checkSecrecy()
+	shop.BeginIn("hush-refunder", "", "eu.refunds")
+	u.visit("#/topics/eu.refunds?view=transactions", "eu.refunds")
+	u.shows(".list", "None of your transactions is open")
 	u.visit("#/cluster", "Not found")
 	u.checkErrors()
 	if audit, _ := os.ReadFile(shop.AuditFile); strings.Contains(string(audit), "forbidden") {
@@ -247,7 +250,7 @@ func TestStalledGroupInBrowser(t *testing.T) {
 		g, err := shop.Admin.KafkaGroup(t.Context(), "eu-billing")
 		return err == nil && !g.StalledSince.IsZero()
 	})
-	u.shows(".callout", "The group is stalled")
+	u.shows(".callout", "The group is stalled", "Its lag has grown")
 	u.looks("group-stalled")
 	u.visit("#/groups?sort=rate", "Groups")
 	u.rows(".list", "eu-billing", shownGroup)

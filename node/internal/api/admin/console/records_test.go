@@ -139,7 +139,7 @@ func TestFollowingThroughFaultsInBrowser(t *testing.T) {
 	})(window.fetch)`)
 	answer := func(from, skipped string, offsets ...int) {
 		t.Helper()
-		u.Wait("a request from "+from, fmt.Sprintf(`window.pending?.query.from === %q`, from))
+		u.Wait("a request from "+from, fmt.Sprintf(`window.pending && (pending.query.from ?? "a cursor") === %q`, from))
 		records := ""
 		for _, offset := range offsets {
 			records += fmt.Sprintf(`{partition: 1, offset: %d, time: "2026-12-24T18:00:00Z", value: "", value_size: 0},`,
@@ -150,14 +150,11 @@ func TestFollowingThroughFaultsInBrowser(t *testing.T) {
 		})); window.pending = null`, records, skipped))
 	}
 	u.click(".record-view button", "Follow")
-	answer("newest", `{partition: 0, unavailable: true, from: 0, to: 0, why: "no leader"}`, 0)
-	u.shows(".record-view", "Partition 0 is left out")
 	answer("newest", "", 2, 1, 0)
 	u.records("1/2 1/1 1/0")
-	u.lacks(".record-view", "left out")
-	answer("end", `{partition: 0, unavailable: true, waiting: true, from: 4, to: 4, why: "it doesn't answer"}`)
+	answer("a cursor", `{partition: 0, unavailable: true, waiting: true, from: 4, to: 4, why: "it doesn't answer"}`)
 	u.shows(".record-view", "Partition 0 waits at offset 4")
-	answer("end", `{partition: 1, replaced: true, from: 1, to: 3, why: "a loss was accepted"}`, 1)
+	answer("a cursor", `{partition: 1, replaced: true, from: 1, to: 3, why: "a loss was accepted"}`, 1)
 	u.records("1/1 1/0")
 	u.shows(".record-view", "Partition 1 is read again from offset 1")
 	u.lacks(".record-view", "waits")

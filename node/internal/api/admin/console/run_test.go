@@ -156,7 +156,7 @@ func steerRuns(u *user, shop *shoptest.Shop) {
 	u.click("dialog button", "Send signal")
 	u.shows(".result", "posted with <b>two</b>")
 	u.shows(".timeline .arrived", "Stamp")
-	u.shows(".timeline .cancelled", "Wait for the signal Stamp")
+	u.shows(".timeline .done", "Wait for the signal Stamp")
 	u.look("run", 1280, "dark")
 	audited(shop, "alice", "/v1/kinds/letter/keys/signalled/Stamp", "ok")
 

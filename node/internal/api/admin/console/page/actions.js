@@ -8,6 +8,8 @@ import { field } from "./parts.js";
 import { signalForm } from "./signals.js";
 import { isAdmin } from "./state.js";
 
+const maxNoticed = 80; // characters of a signal's value in a notice
+
 const offer = (text, action, attributes) => isAdmin() && actionButton(text, { verb: text, ...action }, attributes);
 const quoted = (key) => `“${key}”`;
 
@@ -99,7 +101,13 @@ function signalButton(kind, run) {
     effect: "The run keeps the signal until its function asks for it.",
     verb: "Send signal",
     fields: signalForm(kind),
-    run: (form, id) => send(kind, run, form.get("signal"), form.get("value") || "{}", id).then(() => `The run ${quoted(run)} has the signal ${form.get("signal")}.`),
+    async run(form, id) {
+      const value = form.get("value") || "{}";
+      await send(kind, run, form.get("signal"), value, id);
+      const text = value.replace(/\s+/g, " ");
+      const shown = text.length > maxNoticed ? `${text.slice(0, maxNoticed)}…` : text;
+      return `The run ${quoted(run)} has the signal ${form.get("signal")}${value === "{}" ? "" : ` with the value ${shown}`}.`;
+    },
   });
 }
 

@@ -7,7 +7,7 @@ import { h, s } from "./dom.js";
 import { backupFact, nodesFact, verdictSection } from "./findings.js";
 import { clock, count, duration, plural, sentence } from "./format.js";
 import { collectionsOf, groupOf, messageOf, nodesOf, partitionsOf, sharesOf, stateName, tally } from "./model.js";
-import { chip, command, fact, link } from "./parts.js";
+import { chip, command, fact, link, none } from "./parts.js";
 import { readPath } from "./reads.js";
 import { describe, ring } from "./ring.js";
 import { clusterUrl, go, parameter, topicUrl } from "./routes.js";
@@ -23,7 +23,7 @@ function facts() {
   const tracked = tally(status.redundancy?.topic_partitions);
   return [
     nodesFact(),
-    fact("Leader", leader ? leader.name || `node ${leader.id}` : "none", `term ${status.term}`),
+    fact("Leader", leader ? leader.name || `node ${leader.id}` : "unknown", `term ${status.term}`),
     fact("Partitions", count(status.kinds.reduce((sum, kind) => sum + kind.partitions, status.topic_summary.partitions)), `in ${plural(status.kinds.length, "kind")}, ${plural(status.topic_summary.topics, "topic")}`),
     fact("Raft groups", `${count(groups.healthy)} of ${count(groups.total)}`, ["healthy", ...groups.others].join(", ")),
     tracked.total > 0 && fact("Tracked partitions", `${count(tracked.healthy)} of ${count(tracked.total)}`, ["healthy", ...tracked.others].join(", ")),
@@ -63,6 +63,8 @@ function nodes() {
   );
 }
 
+const leadsText = (leads, unknown) => (unknown && !leads ? "may lead" : `leads ${unknown ? "at least " : ""}${count(leads)}`);
+
 function legend(shares) {
   const most = Math.max(1, ...shares.nodes.map(({ leads }) => leads));
   return h(
@@ -75,7 +77,7 @@ function legend(shares) {
         chip(node.id),
         h("span", { class: "name" }, node.name || `node ${node.id}`),
         s("svg", { class: `bar owner-${state.colors.get(node.id)}`, viewBox: "0 0 100 6", preserveAspectRatio: "none", "aria-hidden": "true" }, s("rect", { width: (100 * leads) / most, height: 6 })),
-        h("span", { class: "number" }, h("strong", {}, `leads ${leads.toLocaleString("en")}`), h("span", { class: "quiet" }, `, stores ${stores.toLocaleString("en")}`)),
+        h("span", { class: "number" }, h("strong", {}, leadsText(leads, shares.unknown)), h("span", { class: "quiet" }, `, stores ${stores.toLocaleString("en")}`)),
       ),
     ),
   );
@@ -133,7 +135,7 @@ function partitions() {
       "section",
       { class: "partitions", "aria-labelledby": "partitions" },
       heading,
-      h("p", { class: "empty" }, "There are no kinds of actors and no topics yet. A program that runs on the nodes brings its kinds. To create a topic, run"),
+      none("kinds or topics", "There are no kinds of actors and no topics yet. A program that runs on the nodes brings its kinds. To create a topic, run"),
       h("p", {}, command("rivven-node topics create orders --partitions 6")),
     );
   }
@@ -157,8 +159,9 @@ function partitions() {
 function placement(selected) {
   const { type, name } = selected;
   const path = type === "kind" ? kindPath(name, [], { stale: true }) : withQuery("v1/status", { summary: true, topic: name });
-  const list = partitionsOf(selected, readPath(path, partitionsInterval).answer);
-  if (!list) return h("p", { class: "empty" }, `Reading the partitions of ${name}.`);
+  const { answer, error } = readPath(path, partitionsInterval);
+  const list = partitionsOf(selected, answer);
+  if (!list) return h("p", { class: "empty" }, error ? sentence(`the partitions of ${name} can't be read: ${error.message}`) : `Reading the partitions of ${name}.`);
   const shares = sharesOf(list, state.status.nodes);
   return [
     ring(selected, list, shares, { colors: state.colors, active: state.partition, node: state.node, nameOf }),
@@ -193,7 +196,7 @@ function events() {
       h("h2", { id: "events" }, "Events"),
       h("div", { class: "filters", role: "group", "aria-label": "Show" }, Object.entries(filters).map(([id, name]) => h("button", { type: "button", onclick: () => (state.filter = id), "aria-pressed": String(id === state.filter) }, name))),
     ),
-    shown.length ? h("ol", { tabindex: 0, "aria-labelledby": "events" }, shown.map(eventRow)) : h("p", { class: "empty" }, "Nothing has happened yet. New events appear here by themselves."),
+    shown.length ? h("ol", { tabindex: 0, "aria-labelledby": "events" }, shown.map(eventRow)) : h("p", { class: "empty" }, state.connected ? "This node has noted no such events. New ones appear here by themselves." : "The events can't be read at the moment."),
   );
 }
 

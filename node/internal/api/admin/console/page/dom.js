@@ -2,9 +2,11 @@
 
 const svgNamespace = "http://www.w3.org/2000/svg";
 
-// Characters that would reorder or hide the text around them are shown as \uXXXX.
-const controls = /(?![\n\t])[\p{Cc}\p{Bidi_Control}\p{Zl}\p{Zp}]/gu;
-export const visible = (value) => (typeof value === "string" ? value.replace(controls, (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`) : value);
+// Characters that would reorder or hide the text around them, or that can't be seen, are shown as \uXXXX. Emoji and
+// some scripts need the joiners, so those count only where they have nothing to join.
+const controls = /(?![\n\t])[\p{Cc}\p{Bidi_Control}\p{Zl}\p{Zp}\u00ad\u200b\u2060\ufeff]|(?<![^\0-\x7f])[\u200c\u200d]/gu;
+const escaped = (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`;
+export const visible = (value) => (typeof value === "string" ? value.replace(controls, escaped) : value);
 const shownAttributes = ["title", "aria-label"];
 const handlers = ["onclick", "onchange", "onsubmit", "onclose"];
 
@@ -22,6 +24,11 @@ function build(element, attributes, children) {
 
 // h returns an HTML element. Attributes and children that are false, null or undefined are left out. Handlers are functions.
 export const h = (name, attributes, ...children) => build(document.createElement(name), attributes, children);
+
+// spelled shows a name so that it differs from all others. It marks the white space that a page would swallow, or show as
+// an ordinary blank.
+export const spelled = (name) =>
+  name.split(/(^ +| +$| {2,}|[^\S ]+)/).map((part, i) => (i % 2 ? h("span", { class: "quiet" }, part.replace(/\s/g, (c) => (c === " " ? "␣" : escaped(c)))) : part));
 
 // s returns an SVG element.
 export const s = (name, attributes, ...children) => build(document.createElementNS(svgNamespace, name), attributes, children);

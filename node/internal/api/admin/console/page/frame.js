@@ -18,7 +18,7 @@ import { overviewPage } from "./overview.js";
 import { button, command, empty, symbol, title, withCommands } from "./parts.js";
 import { appUrl, clusterUrl, coordinationUrl, groupsUrl, topicsUrl, transactionsUrl } from "./routes.js";
 import { runPage } from "./run.js";
-import { isReady, isTeam, kindNamed, state } from "./state.js";
+import { isCutOff, isReady, isTeam, kindNamed, state } from "./state.js";
 import { topicPage } from "./topic.js";
 import { topicsPage } from "./topics.js";
 import { transactionsPage } from "./transactions.js";
@@ -78,7 +78,14 @@ function banner() {
 }
 
 function useToken({ target }) {
-  token.set(new FormData(target).get("token").trim());
+  const text = new FormData(target).get("token").trim();
+  const foreign = /[^\x20-\x7e]/u.exec(text); // a browser sends no request with it
+  if (foreign) {
+    const code = foreign[0].codePointAt(0).toString(16).toUpperCase().padStart(4, "0");
+    state.refused = `This is no token: its character ${foreign.index + 1} is U+${code}. Copy it again, whole and as plain text.`;
+    return;
+  }
+  token.set(text);
   refresh();
 }
 
@@ -95,7 +102,7 @@ function tokenForm() {
       h("input", { id: "token", name: "token", type: "password", autocomplete: "off", required: true, "aria-describedby": state.refused ? "refused" : null, "aria-invalid": state.refused ? "true" : null }),
       h("button", { type: "submit", class: "primary" }, "Continue"),
     ),
-    state.refused && h("p", { id: "refused", class: "fault", role: "alert" }, "The node does not accept this token."),
+    state.refused && h("p", { id: "refused", class: "fault", role: "alert" }, state.refused),
   );
 }
 
@@ -131,7 +138,7 @@ function page() {
   if (!isReady()) return state.error ? failure() : h("p", { class: "gate quiet" }, "Asking the node.");
   const { kind, key, name } = state.route;
   if (isTeam() && !presentArea()?.isForTeams) return missing("Your token has only the pages of its topics, groups and transactions.");
-  if (kind && !kindNamed(kind)) return missing(`The cluster has no kind ${JSON.stringify(kind)}.`);
+  if (kind && !kindNamed(kind)) return missing(`${isCutOff() ? "This node knows of" : "The cluster has"} no kind ${JSON.stringify(kind)}.`);
   return pages[pageName()]?.(kind ?? name, key) ?? missing("The console has no page with this address.");
 }
 

@@ -23,7 +23,7 @@ function remarks(group) {
     stalled && callout(
       "unavailable",
       h("strong", {}, "The group is stalled. "),
-      "Its lag grows, and it has committed nothing since ",
+      "Its lag has grown, and it has committed nothing since ",
       time(committed ?? stalled),
       group.member_count ? ". Its members may fail on a record, so look at their logs." : ". It has no members.",
     ),
@@ -52,7 +52,7 @@ function lagChart({ history = [], lag, unknown, uncommitted = 0 }, now) {
 function facts(group, now) {
   const { last_commit: committed, lag_per_second: growth, history = [] } = group;
   const hasOffsets = group.partitions?.some(({ offset }) => offset !== undefined);
-  const movement = growth ? [growth > 0 ? "growing" : "shrinking", growthOf(group)] : ["steady"];
+  const movement = growth ? [growth > 0 ? "growing" : "shrinking", growthOf(group)] : ["steady", "in the last minute"];
   return h(
     "dl",
     { class: "facts" },

@@ -4,7 +4,7 @@ import { withQuery } from "./api.js";
 import { h } from "./dom.js";
 import { count, plural, rate } from "./format.js";
 import { lagText, listControls, listSection, matchesSearch, pageOf, skipPager, sortOf } from "./lists.js";
-import { cards, command, empty, link, shown, time, title } from "./parts.js";
+import { cards, command, empty, link, none, shown, time, title } from "./parts.js";
 import { readPath } from "./reads.js";
 import { consumerUrl, groupUrl, parameter, topicUrl } from "./routes.js";
 import { isTeam } from "./state.js";
@@ -86,11 +86,12 @@ function row(group) {
   return [address, [link(address, name), ...cells, growthOf(group), lagText(group)]];
 }
 
-function noGroups(total, topic) {
+function noGroups(total, topic, error) {
+  if (error) return empty("Not all groups can be read, so it is unknown whether there are any.");
   if (total > 0) return empty(`No group has “${parameter("find").trim()}” in its name.`);
-  if (topic) return empty(isTeam() ? "None of your groups reads this topic." : "No group reads this topic.");
+  if (topic) return none("groups of this topic", isTeam() ? "None of your groups reads this topic." : "No group reads this topic.");
   if (isTeam()) return empty("None of the groups that your token covers exists yet.");
-  return empty("A group appears when one of Kafka's clients joins it. An app declares its consumers with ", command("consumer.New"));
+  return none("groups", "A group appears when one of Kafka's clients joins it. An app declares its consumers with ", command("consumer.New"));
 }
 
 export function groupList(read, topic) {
@@ -99,7 +100,7 @@ export function groupList(read, topic) {
   const figures = ["Members", "Last commit", "Growth", topic ? "Lag in this topic" : "Lag"].map((name) => [name, "number"]);
   const list = (all) => {
     const matching = all.filter(({ name }) => matchesSearch(name)).sort(compare);
-    if (!matching.length) return noGroups(all.length, topic);
+    if (!matching.length) return noGroups(all.length, topic, read.error);
     return [cards(["Group", "State", ["Topics", "double"], ...figures], pageOf(matching).map(row)), skipPager(matching.length)];
   };
   return [listControls(orders), shown(read, list)];

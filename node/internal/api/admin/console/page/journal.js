@@ -73,6 +73,9 @@ export async function readRun(kind, id, signal, previous) {
 
 const isCancellation = (error) => error?.Reason === "cancelled";
 
+// isAwaitedBy says whether an arrival is the signal for which a timer was the timeout. The run then cancels that timer.
+const isAwaitedBy = ({ signal }, { Sort: sort, Signal: name }) => sort === "signal" && Boolean(signal) && name === signal;
+
 // arrive notes the outcome of a step, or returns an entry for another arrival.
 function arrive(run, taken, position, { Sort: sort, Step: number = 0, Steps: before = 0, AtMs: at, Signal: name, Value: value, Error: error, Attempts: attempts, LastError: lastError }) {
   const step = taken.get(number);
@@ -100,7 +103,8 @@ export function entriesOf({ run, steps, arrivals }, work) {
       const at = arrival.AtMs;
       if (sort === "cancellation") {
         const target = taken.get(Number(name));
-        if (target) target.cancelledBy = number;
+        if (target?.to === null && isAwaitedBy(target, arrival)) Object.assign(target, { to: at, outcome: "done" });
+        else if (target) target.cancelledBy = number;
         if (target?.sort === "timer" && target.to === null) Object.assign(target, { to: at, outcome: "cancelled" }); // the others get an outcome
         continue;
       }

@@ -12,7 +12,7 @@ import { pendingList } from "./pending.js";
 import { clusterUrl, kindUrl, parameter } from "./routes.js";
 import { runList } from "./runs.js";
 import { scheduleList } from "./schedule.js";
-import { isWorkflow, readShape } from "./shapes.js";
+import { hasShape, isWorkflow, readShape } from "./shapes.js";
 import { kindNamed, mayReadStates } from "./state.js";
 
 // detailsOf returns a line below each of the measures.
@@ -53,8 +53,10 @@ function warnings({ answer, error }) {
 
 // viewsOf returns the lists of a kind by their parameter, each with its name and its function.
 function viewsOf(name) {
+  const ofRuns = { runs: ["Runs", runList], schedules: ["Schedules", scheduleList] };
   return {
-    ...(isWorkflow(name) ? { runs: ["Runs", runList], schedules: ["Schedules", scheduleList], keys: ["By id", keyList] } : { keys: ["Keys", keyList] }),
+    ...(isWorkflow(name) ? { ...ofRuns, keys: ["By id", keyList] } : { keys: ["Keys", keyList] }),
+    ...(!hasShape(name) && ofRuns),
     index: ["By index", indexList],
     stuck: ["Stuck", (kind) => pendingList(kind, true)],
     pending: ["Pending", (kind) => pendingList(kind, false)],
@@ -71,6 +73,7 @@ function lists(name) {
   const current = Object.hasOwn(views, parameter("view")) ? parameter("view") : Object.keys(views)[0];
   const [label, list] = views[current];
   return [
+    !answer && h("p", { class: "quiet", "data-key": "shape" }, "It is unknown whether this kind is a workflow, which has runs and schedules."),
     tabs("Lists", Object.entries(views).map(([view, [text]]) => [kindUrl(name, { view }), text, view === current])),
     h("section", { class: "list", tabindex: -1, "aria-label": label, "data-key": current }, mayReadStates() ? list(name) : notAllowed()),
   ];

@@ -23,7 +23,7 @@ async function askAll() {
 function accept(status, sender, members) {
   Object.assign(state, { sender: sender.answer ?? state.sender, members: members.answer ?? state.members });
   const error = isTeam() ? sender.error : (status.error ?? sender.error);
-  if (error?.status === 401) onUnauthorized();
+  if (error?.status === 401) onUnauthorized(error);
   else if (error) Object.assign(state, { error, needsToken: false });
   else if (isTeam()) {
     if (state.error) renew();
@@ -70,8 +70,8 @@ function refreshSoon() {
   }
 }
 
-export function onUnauthorized() {
-  state.refused = token.get() !== "";
+export function onUnauthorized(error) {
+  state.refused = token.get() !== "" && `The node does not accept this token: ${error.message}.`;
   token.clear();
   Object.assign(state, { needsToken: true, error: null, status: null, members: null, sender: null, dialog: null, notice: null });
   stopFollowing();

@@ -56,22 +56,34 @@ export const collectionsOf = (status, topics) => [
 
 // partitionsOf returns the partitions of a kind or a topic in the same form. answer is the kind, or a status that describes the topic; without
 // one there is no result. stored lists the nodes that have a replica, the leader first; missing lists those that should have one, or whose
-// replica is not in sync.
+// replica is not in sync. isUnknown means that nothing shows who leads.
 export function partitionsOf(collection, answer) {
   if (collection.type === "topic") {
     const topic = answer?.topics.find(({ name }) => name === collection.name);
     const health = answer?.topic_health?.find(({ name }) => name === collection.name);
     const problems = new Map(health?.unhealthy?.map((problem) => [problem.partition, problem]));
-    return topic?.partitions.map((p) => ({ ...topicPartition(p, problems.get(p.partition)), untracked: !health }));
+    const alive = new Set(answer?.nodes.filter((node) => node.state === "alive").map(({ id }) => id));
+    return topic?.partitions.map((p) => ({ ...topicPartition(p, problems.get(p.partition), alive, !answer.leader), untracked: !health }));
   }
-  return answer?.partition_list.map((p) => ({ ...partition(p.partition, p.leader, p.caught_up ?? [], p.replicas, p.moving), detail: p.detail, split: splitOf(p) }));
+  return answer?.partition_list.map(kindPartition);
 }
 
-// topicPartition prefers what the node has observed to the partition's record, whose in-sync set may have dead members.
-function topicPartition(p, problem) {
-  if (!problem) return partition(p.partition, p.leader, p.isr, p.replicas, false);
-  const { state, detail, in_sync: stored = [] } = problem;
-  return { ...partition(p.partition, state === "offline" ? 0 : p.leader, stored, p.replicas, state === "moving"), state, detail };
+// kindPartition counts the running voters if there is no leader, because only a leader knows who has caught up.
+function kindPartition(p) {
+  const isUnknown = p.state === "unknown";
+  const leader = isUnknown ? 0 : p.leader;
+  const stored = leader ? (p.caught_up ?? []) : (p.voters ?? []).filter((id) => !p.down?.includes(id));
+  return { ...partition(p.partition, leader, stored, p.replicas, p.moving), isUnknown, detail: p.detail, split: splitOf(p) };
+}
+
+// topicPartition prefers what the node has observed to the partition's record. That may name dead nodes, and stands still
+// while the node is cut off from the majority.
+function topicPartition(p, problem, alive, isCutOff) {
+  const { state, detail } = problem ?? {};
+  const isUnknown = isCutOff || state === "unknown" || (state !== "offline" && Boolean(p.leader) && !alive.has(p.leader));
+  const leader = isUnknown || state === "offline" ? 0 : p.leader;
+  const stored = problem && !isUnknown ? (problem.in_sync ?? []) : p.isr.filter((id) => alive.has(id));
+  return { ...partition(p.partition, leader, stored, p.replicas, state === "moving"), isUnknown, state, detail };
 }
 
 // splitOf says why a partition was split off, if it was.
@@ -85,9 +97,9 @@ function partition(index, leader, stored, wanted, moving) {
 // sharesOf counts for each node the partitions that it leads and stores.
 export function sharesOf(partitions, nodes) {
   const shares = new Map(nodes.map((node) => [node.id, { node, leads: 0, stores: 0 }]));
-  let leaderless = 0;
+  const unknown = partitions.filter(({ isUnknown }) => isUnknown).length;
+  const leaderless = partitions.filter(({ leader }) => !leader).length - unknown;
   for (const { leader, stored } of partitions) {
-    if (!leader) leaderless++;
     for (const id of stored) {
       const share = shares.get(id);
       if (share) share.stores++;
@@ -95,7 +107,7 @@ export function sharesOf(partitions, nodes) {
     }
   }
   const alive = ({ node, stores }) => stores > 0 || node.state === "alive";
-  return { nodes: [...shares.values()].filter(alive), leaderless };
+  return { nodes: [...shares.values()].filter(alive), leaderless, unknown };
 }
 
 const groups = [

@@ -5,16 +5,19 @@ import { measured, measures, readFigures } from "./figures.js";
 import { backupFact, nodesFact, verdictSection } from "./findings.js";
 import { count, plural, size } from "./format.js";
 import { isRuntime } from "./model.js";
-import { command, dotted, empty, fact, field, finder, link, pager, pageSize } from "./parts.js";
+import { command, dotted, empty, fact, field, finder, link, none, pager, pageSize } from "./parts.js";
 import { appUrl, clusterUrl, go, kindUrl, parameter, topicsUrl } from "./routes.js";
 import { readRunCount } from "./runs.js";
-import { isWorkflow, readShape } from "./shapes.js";
+import { hasShape, isWorkflow, readShape } from "./shapes.js";
 import { mayReadStates, state } from "./state.js";
 import { topicsSummary } from "./topics.js";
 
 const types = { durable: "Durable actors", machine: "State machine", actors: "Ordinary actors", singleton: "Singleton", per_partition: "One actor for each partition" };
 
-export const typeOf = (kind) => (isWorkflow(kind.name) ? "Workflow" : (types[kind.type] ?? kind.type));
+export function typeOf({ name, type }) {
+  if (type === "durable" && !hasShape(name)) return "Durable kind"; // it may be a workflow
+  return isWorkflow(name) ? "Workflow" : (types[type] ?? type);
+}
 
 // remarks returns links to what an author may want to look at.
 function remarks(name, figures) {
@@ -65,7 +68,7 @@ function kindList(all) {
 }
 
 function noKinds() {
-  return empty("There are no kinds yet. A program that runs on the nodes brings its own. To try one, run ", command("go run ./node/examples/events dev --demo --ephemeral"));
+  return none("kinds", "There are no kinds yet. A program that runs on the nodes brings its own. To try one, run ", command("go run ./node/examples/events dev --demo --ephemeral"));
 }
 
 export function overviewPage() {

@@ -7,7 +7,7 @@ import { pageOf, skipped, skipPager, unansweredNote } from "./lists.js";
 import { stateName } from "./model.js";
 import { cards, dotted, shown, time } from "./parts.js";
 import { readPath } from "./reads.js";
-import { nodeName } from "./state.js";
+import { isAlive, nodeName } from "./state.js";
 
 const interval = 5_000;
 
@@ -36,10 +36,11 @@ function cleaningNote(replicas) {
 }
 
 // replicasOf says of each replica whether it leads, or by how many events it lags.
-function replicasOf(partition, log) {
+function replicasOf(partition, log, isStale) {
   const describe = (node) => {
     const lag = log?.replicas.find((replica) => replica.node === node)?.lag;
-    if (node === partition.leader) return `${nodeName(node)} leads`;
+    const isConfirmed = log ? log.replicas.some((replica) => replica.node === node && replica.leads) : !isStale && isAlive(node);
+    if (node === partition.leader) return `${nodeName(node)} ${isConfirmed ? "leads" : "has last led"}`;
     if (!partition.isr.includes(node)) return `${nodeName(node)} is out of sync${lag ? ` by ${count(lag)}` : ""}`;
     return lag ? `${nodeName(node)} lags by ${count(lag)}` : nodeName(node);
   };
@@ -49,11 +50,12 @@ function replicasOf(partition, log) {
   ];
 }
 
-function row(partition, log) {
-  const { partition: number, state = "" } = partition;
+function row(partition, log, isStale) {
+  const { partition: number } = partition;
+  const state = isStale ? "unknown" : (partition.state ?? "");
   const isFine = state === "online" || state === "starting";
   const figures = log ? [count(log.start), count(log.end), sizeOrUnknown(log.bytes), log.oldest ? time(log.oldest) : "–"] : [];
-  const cells = [h("span", { class: isFine ? null : "fault" }, stateName(state)), replicasOf(partition, log)];
+  const cells = [h("span", { class: isFine ? null : "fault" }, stateName(state)), replicasOf(partition, log, isStale)];
   return [String(number), [String(number), ...cells, ...(log ? figures : ["–", "–", "–", "–"])]];
 }
 
@@ -64,7 +66,7 @@ export function partitionList(topic) {
   const figures = ["Start", "End", "Size", "Oldest event"].map((name) => [name, "number"]);
   return shown(read, (answer) => {
     const logs = new Map(answer.partitions.map((log) => [log.partition, log]));
-    const rows = pageOf(topic.partitions).map((partition) => row(partition, logs.get(partition.partition)));
+    const rows = pageOf(topic.partitions).map((partition) => row(partition, logs.get(partition.partition), topic.may_be_stale));
     return [
       unansweredNote(answer),
       cards(["Partition", "State", ["Replicas", "wide"], ...figures], rows, "numbered"),

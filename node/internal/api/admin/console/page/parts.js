@@ -4,7 +4,7 @@ import { h, s } from "./dom.js";
 import { clock, count, moment, sentence } from "./format.js";
 import { isFollowing, renew, setFollowing } from "./reads.js";
 import { appUrl, here, parameter } from "./routes.js";
-import { state } from "./state.js";
+import { isCutOff, state } from "./state.js";
 
 export const pageSize = 20;
 const maxInline = 300; // characters of a value that are shown without a click
@@ -32,6 +32,9 @@ export const button = (text, onclick, attributes) => h("button", { type: "button
 export const time = (at) => h("time", { datetime: new Date(at).toISOString(), title: new Date(at).toISOString() }, moment(at));
 export const fact = (name, value, detail) => h("div", {}, h("dt", {}, name), h("dd", {}, value, detail ? h("span", { class: "quiet" }, " ", detail) : null));
 export const empty = (...content) => h("p", { class: "empty" }, content);
+
+// none is empty for a list that comes from the metadata.
+export const none = (what, ...content) => empty(isCutOff() ? `This node knows of no ${what}, but it can't reach a majority, so there may be some.` : content);
 
 // dotted puts a dot between the parts that exist.
 export const dotted = (parts) => parts.filter(Boolean).map((part, i) => [i > 0 && " · ", part]);

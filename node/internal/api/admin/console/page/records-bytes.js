@@ -1,6 +1,6 @@
 // Keys and values as text, as JSON, or in hexadecimal. They only ever become text nodes, never markup.
 
-import { h } from "./dom.js";
+import { h, spelled } from "./dom.js";
 
 const maxLine = 240; // characters in a row of the list
 const maxColored = 64 * 1024; // longer JSON would need too many elements
@@ -22,6 +22,9 @@ export function inLine(part) {
   if (typeof part === "string") return part.slice(0, maxLine);
   return [h("i", { class: "quiet" }, "hex "), hex(part.subarray(0, maxLine / 3))];
 }
+
+// asName is inLine for a key or a header, in which every blank counts.
+export const asName = (part) => (part && typeof part === "string" ? spelled(part.slice(0, maxLine)) : inLine(part));
 
 function dump(bytes) {
   const lines = [];

@@ -4,7 +4,7 @@ import { h } from "./dom.js";
 import { field } from "./parts.js";
 import { go, here } from "./routes.js";
 
-const names = ["start", "offset", "time", "partition", "contains", "within", "exact"];
+export const names = ["start", "offset", "time", "partition", "contains", "within", "exact"];
 
 const starts = [["", "Newest"], ["oldest", "Oldest"], ["offset", "An offset"], ["time", "A time"]];
 const parts = [["", "Anywhere"], ["key", "Keys"], ["value", "Values"], ["headers", "Headers"], ["tombstones", "Tombstones"]];
@@ -15,19 +15,27 @@ export function choicesOf(hash) {
   return Object.fromEntries(names.map((name) => [name, query.get(name) ?? ""]));
 }
 
-// A text that is no number goes to the node as it is, which then says what is wrong with it.
-const numberOf = (text) => (/^\d{1,15}$/.test(text) ? Number(text) : text);
+const isWholeNumber = (text) => Number.isSafeInteger(Number(text)) && Number(text) >= 0;
+
+// faultOf says what is wrong with some choices, or returns undefined.
+export function faultOf({ start, offset, partition }) {
+  if (start === "offset" && !isWholeNumber(offset)) return `the offset is “${offset}”, and must be a whole number`;
+  if (!isWholeNumber(partition)) return `the partition is “${partition}”, and must be a whole number`;
+}
+
+// A pasted text often has a blank or an invisible character at its end. Only an exact search keeps those.
+const trimmed = (text) => text.replace(/^[\s\u200b]+|[\s\u200b]+$/g, "") || text;
 
 // queryOf turns choices into the body of a request.
 export function queryOf({ start, offset, time, partition, contains, within, exact }) {
   const query = {};
-  if (start === "offset") query.offset = numberOf(offset);
+  if (start === "offset") query.offset = Number(offset);
   else if (start === "time") query.time = time;
   else query.from = start || "newest";
-  if (partition) query.partition = numberOf(partition);
+  if (partition) query.partition = Number(partition);
   const tombstones = within === "tombstones";
   if (contains || tombstones) {
-    query.search = { text: contains, in: tombstones ? "" : within, tombstones, exact: Boolean(exact), ignore_case: !exact };
+    query.search = { text: exact ? contains : trimmed(contains), in: tombstones ? "" : within, tombstones, exact: Boolean(exact), ignore_case: !exact };
   }
   return query;
 }

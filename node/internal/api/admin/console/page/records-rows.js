@@ -3,7 +3,7 @@
 import { h } from "./dom.js";
 import { clock, moment, sentence, size } from "./format.js";
 import { button, dotted, link } from "./parts.js";
-import { download, inBlock, inLine, partOf } from "./records-bytes.js";
+import { asName, download, inBlock, inLine, partOf } from "./records-bytes.js";
 import { placeOf } from "./records-reader.js";
 import { here } from "./routes.js";
 
@@ -23,7 +23,7 @@ const marks = ({ tombstone, transaction }) => [
 const entry = (name, ...content) => h("div", {}, h("dt", {}, name), h("dd", {}, content));
 
 // A header is short as a rule, and then needs no block of its own.
-const inHeader = (part, label) => (part?.length > 60 ? inBlock(part, label) : h("code", {}, inLine(part)));
+const inHeader = (part, label) => (part?.length > 60 ? inBlock(part, label) : h("code", {}, asName(part)));
 
 function headerList(headers) {
   const item = (header) => h("li", {}, inHeader(partOf(header, "key"), "Name"), " = ", inHeader(partOf(header, "value"), "Header"));
@@ -71,7 +71,7 @@ function row(reader, record) {
       { type: "button", class: "record", "aria-expanded": String(isOpen), onclick: () => reader.toggle(record) },
       h("time", { datetime: record.time, title: record.time, class: when !== clock(record.time) && "dated" }, when),
       h("span", { class: "place" }, h("span", { class: "quiet" }, `${record.partition} / `), String(record.offset)),
-      h("code", { class: "record-key" }, inLine(partOf(record, "key"))),
+      h("code", { class: "record-key" }, asName(partOf(record, "key"))),
       h("span", { class: "record-value" }, marks(record), !record.tombstone && h("code", {}, inLine(partOf(record, "value")))),
       h("span", { class: "number quiet" }, size(record.value_size)),
     ),
@@ -83,6 +83,6 @@ export function recordList(reader) {
   const columns = ["Time", "Partition / offset", "Key", "Value", "Size"];
   return [
     h("div", { class: "record heads", "aria-hidden": "true" }, columns.map((name) => h("span", {}, name))),
-    h("ol", { "aria-label": "Records" }, reader.records.map((record) => row(reader, record))),
+    h("ol", { "aria-label": "Records" }, reader.shown.map((record) => row(reader, record))),
   ];
 }

@@ -24,13 +24,18 @@ function arc([inner, outer], from, to) {
 // paint returns the class of an arc that belongs to a node. If the user points to a node, the arcs of the others fade.
 const paint = ({ colors, node }, id) => `${colors.has(id) ? `owner-${colors.get(id)}` : "owner-none"}${node && node !== id ? " faded" : ""}`;
 
+const leaderOf = ({ leader, isUnknown }, nameOf) => (leader ? `led by ${nameOf(leader)}` : isUnknown ? "leader unknown" : "no leader");
+
+// troubleOf counts the partitions that no node is known to lead.
+const troubleOf = ({ leaderless, unknown }) => [leaderless && `${leaderless} without leader`, unknown && `leader unknown for ${unknown}`].filter(Boolean).join(", ");
+
 // describe says in words what a segment shows.
 export function describe(partition, nameOf) {
-  const leader = partition.leader ? `led by ${nameOf(partition.leader)}` : "no leader";
+  const leader = leaderOf(partition, nameOf);
   const followers = partition.stored.filter((id) => id !== partition.leader).map(nameOf);
   const parts = [leader];
-  if (followers.length) parts.push(`also on ${followers.join(", ")}`);
-  if (partition.missing.length) parts.push(`${partition.untracked ? "not available" : "not in sync"} on ${partition.missing.map(nameOf).join(", ")}`);
+  if (followers.length) parts.push(`${partition.leader ? "also " : ""}on ${followers.join(", ")}`);
+  if (partition.missing.length) parts.push(`${partition.untracked || partition.isUnknown ? "not available" : "not in sync"} on ${partition.missing.map(nameOf).join(", ")}`);
   if (partition.moving) parts.push("moving");
   if (partition.detail) parts.push(partition.detail);
   if (partition.split) parts.push(partition.split);
@@ -87,8 +92,8 @@ export function ring(collection, partitions, shares, options) {
   const active = partitions.find(({ index }) => index === options.active);
   const many = partitions.length > maxSegments;
   const lines = active
-    ? [`${collection.name}/${active.index}`, active.leader ? `led by ${options.nameOf(active.leader)}` : "no leader", active.moving ? "moving" : plural(active.stored.length, "replica")]
-    : [String(partitions.length.toLocaleString("en")), partitions.length === 1 ? "partition" : "partitions", shares.leaderless ? `${shares.leaderless} without leader` : ""];
+    ? [`${collection.name}/${active.index}`, leaderOf(active, options.nameOf), active.moving ? "moving" : plural(active.stored.length, "replica")]
+    : [String(partitions.length.toLocaleString("en")), partitions.length === 1 ? "partition" : "partitions", troubleOf(shares)];
   const attributes = many
     ? { role: "img", "aria-label": `${plural(partitions.length, "partition")}, grouped by leader` }
     : { role: "listbox", tabindex: 0, "aria-label": `Partitions of ${collection.name}`, "aria-activedescendant": active ? `partition-${active.index}` : null };

@@ -45,7 +45,8 @@ export function runList(kind) {
     const n = counted.includes(phase) ? readRunCount(kind, phase) : undefined;
     return [kindUrl(kind, { phase }), [phase[0].toUpperCase(), phase.slice(1), n !== undefined && [" ", h("span", { class: "quiet" }, count(n))]], phase === equal];
   };
-  const form = finder((values) => go(kindUrl(kind, { attribute: values.get("attribute") })), field("Attribute", "attribute", parameter("attribute"), { placeholder: "name=value", pattern: "[^=]+=.+", title: "name=value" }));
+  const find = (text) => go(/^[^=]+=./s.test(text) ? kindUrl(kind, { attribute: text }) : text ? runUrl(kind, text) : kindUrl(kind));
+  const form = finder((values) => find(values.get("attribute").trim()), field("Id or attribute", "attribute", parameter("attribute"), { placeholder: "id, or name=value" }));
   const columns = ["Run", "Phase", ["Started", "optional"], ["Took", "number optional"], ["Steps", "number optional"], "Details"];
   return [
     tabs("Phases", [[kindUrl(kind), "All", index === "started"], ...Object.keys(phases).map(choice)], "choices"),

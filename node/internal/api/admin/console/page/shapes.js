@@ -1,6 +1,7 @@
 // Which indexes a durable kind has, and whether it is a workflow.
 
 import { get, kindPath } from "./api.js";
+import { spelled } from "./dom.js";
 import { link } from "./parts.js";
 import { read } from "./reads.js";
 import { keyUrl, runUrl } from "./routes.js";
@@ -19,8 +20,10 @@ export function readShape(kind, every = interval) {
 // isWorkflow is false until the shape of the kind has been read.
 export const isWorkflow = (kind) => runIndexes.every((name) => shapes.get(kind)?.indexes.some((index) => index.name === name));
 
+export const hasShape = (kind) => shapes.has(kind);
+
 // keyLink leads to a key, or to the run that it is.
-export const keyLink = (kind, key) => link(isWorkflow(kind) ? runUrl(kind, key) : keyUrl(kind, key), key);
+export const keyLink = (kind, key) => link(isWorkflow(kind) ? runUrl(kind, key) : keyUrl(kind, key), spelled(key));
 
 // addressLink is keyLink for a key of any kind. The key is missing if the token may not see it.
 export const addressLink = ({ kind, key }) => [kind, " ", key ? keyLink(kind, key) : "(hidden)"];

@@ -9,9 +9,11 @@ import { readPath } from "./reads.js";
 const commands = ["Start", "Execute", "Result", "Status", "Steps", "Cancel", "Kill", "Retry", "Schedule", "go.workflow.runtime.Schedule"];
 const maxDepth = 4;
 
+const resolved = (schema, schemas) => (schema?.$ref ? resolved(schemas[schema.$ref.split("/").at(-1)], schemas) : schema);
+
 // blank returns the zero value of a schema, for the operator to fill in.
 function blank(schema, schemas, depth = 0) {
-  if (schema?.$ref) return blank(schemas[schema.$ref.split("/").at(-1)], schemas, depth);
+  if (schema?.$ref) return blank(resolved(schema, schemas), schemas, depth);
   if (schema?.type !== "object") return { string: "", boolean: false, integer: 0, number: 0, array: [] }[schema?.type] ?? null;
   const fields = depth < maxDepth ? Object.entries(schema.properties ?? {}).filter(([, of]) => of.format !== "date-time") : [];
   return Object.fromEntries(fields.map(([name, of]) => [name, blank(of, schemas, depth + 1)]));
@@ -19,10 +21,16 @@ function blank(schema, schemas, depth = 0) {
 
 function signalsOf({ paths, components }) {
   const all = Object.entries(paths).filter(([, { post }]) => post).map(([path, { post }]) => ({ name: path.split("/").at(-1), schema: post.requestBody.content["application/json"].schema }));
-  return all.filter(({ name }) => !commands.includes(name) && !name.startsWith("_")).map(({ name, schema }) => ({ name, value: JSON.stringify(blank(schema, components.schemas) ?? {}, null, 2) }));
+  return all.filter(({ name }) => !commands.includes(name) && !name.startsWith("_")).map(({ name, schema }) => ({ name, isBoolean: resolved(schema, components.schemas)?.type === "boolean", value: JSON.stringify(blank(schema, components.schemas) ?? {}, null, 2) }));
 }
 
-const valueField = ({ name, value }) => h("label", { "data-key": `value/${name}` }, h("span", {}, "Value, as JSON"), h("textarea", { name: "value", rows: 5, spellcheck: "false" }, value));
+// A boolean has no default, because "false" is an answer like any other.
+function valueField({ name, value, isBoolean }) {
+  const key = { "data-key": `value/${name}` };
+  if (!isBoolean) return h("label", key, h("span", {}, "Value, as JSON"), h("textarea", { name: "value", rows: 5, spellcheck: "false" }, value));
+  const options = [h("option", { value: "" }, "Choose one"), h("option", {}, "true"), h("option", {}, "false")];
+  return h("label", key, h("span", {}, "Value"), h("span", { class: "select" }, h("select", { name: "value", required: true }, options)));
+}
 
 // signalForm returns a function that draws the fields.
 export function signalForm(kind) {

@@ -8,7 +8,7 @@ export const state = {
   at: null, // when the status was read
   error: null, // why it could not be read the last time
   needsToken: false,
-  refused: false, // the token
+  refused: false, // or why the token is refused
   connected: false, // to the events
   events: [], // the newest first
   filter: "all", // of the events
@@ -30,6 +30,12 @@ export const isTeam = () => Boolean(state.sender?.role.startsWith("kafka:"));
 
 // isReady says whether the page has what it needs to show more than a gate.
 export const isReady = () => Boolean(state.status) || isTeam();
+
+// isCutOff says whether the node lacks a majority. Its copy of the metadata may then be outdated, and is no evidence.
+export const isCutOff = () => Boolean(state.status) && !state.status.leader;
+
+// isAlive is true for a team, which sees no status.
+export const isAlive = (id) => !state.status || state.status.nodes.some((node) => node.id === id && node.state === "alive");
 
 export const nodeName = (id) => state.status?.nodes.find((node) => node.id === id)?.name || `node ${id}`;
 

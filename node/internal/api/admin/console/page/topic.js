@@ -9,6 +9,7 @@ import { mounted } from "./mount.js";
 import { callout, dotted, empty, fact, link, shown, table, tabs, title } from "./parts.js";
 import { partitionList } from "./partitions.js";
 import { readPath } from "./reads.js";
+import { names as recordChoices } from "./records-form.js";
 import { mountRecords } from "./records.js";
 import { clusterUrl, parameter, topicsUrl, topicUrl } from "./routes.js";
 import { isAdmin, isTeam } from "./state.js";
@@ -67,13 +68,13 @@ function viewsOf(topic) {
   const mayHaveRecords = topic.tracked && (isAdmin() || isTeam()); // a read-only token never sees any
   return [
     mayHaveRecords && { id: "records", name: "Records", show: () => records(topic) },
-    { id: "groups", name: "Groups", total: groups.answer?.length, show: () => groupList(groups, topic.name) },
+    { id: "groups", name: "Groups", total: groups.error ? undefined : groups.answer?.length, show: () => groupList(groups, topic.name) },
     { id: "partitions", name: "Partitions", total: topic.partitions.length, show: () => partitionList(topic) },
     {
       id: "transactions",
       name: "Open transactions",
-      total: transactions.answer?.length,
-      show: () => transactionList(transactions),
+      total: transactions.error ? undefined : transactions.answer?.length,
+      show: () => transactionList(transactions, topic.name),
     },
     { id: "settings", name: "Settings", show: () => settings(topic) },
   ].filter(Boolean);
@@ -84,8 +85,9 @@ function content(topic) {
   const figures = summary?.topics[0];
   const views = viewsOf(topic);
   const current = views.find(({ id }) => id === parameter("view")) ?? views[0];
+  const choices = Object.fromEntries(recordChoices.map((name) => [name, parameter(name)])); // they outlast a visit to another tab
   const tab = (view) => [
-    topicUrl(topic.name, { view: view.id }),
+    topicUrl(topic.name, { view: view.id, ...choices }),
     [view.name, view.total !== undefined && [" ", h("span", { class: "quiet" }, count(view.total))]],
     view === current,
   ];
@@ -95,6 +97,7 @@ function content(topic) {
       "div",
       { class: "summary", "data-key": "summary" },
       summary && unansweredNote(summary),
+      topic.may_be_stale && callout("degraded", "This node can't reach a majority, so the leaders and states of the partitions are unknown."),
       trouble && callout("degraded", `The topic isn't healthy in ${plural(figures.troubled, "partition")}. `, trouble),
       topic.warnings?.map((warning) => callout("degraded", sentence(warning))),
       figures && facts(figures),

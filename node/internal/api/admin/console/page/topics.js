@@ -4,7 +4,7 @@ import { withQuery } from "./api.js";
 import { h } from "./dom.js";
 import { count, flow, plural, rate, sizeOrUnknown } from "./format.js";
 import { lagText, listControls, listSection, skipped, skipPager, sortOf, unansweredNote } from "./lists.js";
-import { cards, command, empty, link, pageSize, section, shown, title } from "./parts.js";
+import { cards, command, empty, link, none, pageSize, section, shown, title } from "./parts.js";
 import { readPath } from "./reads.js";
 import { parameter, topicsUrl, topicUrl } from "./routes.js";
 import { isTeam } from "./state.js";
@@ -37,9 +37,9 @@ function topicTable({ topics, lags_incomplete: isIncomplete }, withLags) {
 
 function noTopics(total) {
   if (total > 0) return empty("The list ends before this page.");
-  if (parameter("find").trim()) return empty(`No topic has “${parameter("find").trim()}” in its name.`);
+  if (parameter("find").trim()) return none("such topics", `No topic has “${parameter("find").trim()}” in its name.`);
   if (isTeam()) return empty("None of the topics that your token covers exists yet.");
-  return empty("There are no topics yet. To create one, run ", command("rivven-node topics create orders --partitions 6"));
+  return none("topics", "There are no topics yet. To create one, run ", command("rivven-node topics create orders --partitions 6"));
 }
 
 // topicsSummary lists some topics on the first page.

@@ -8,7 +8,7 @@ import { listControls, listSection, matchesSearch, pageOf, skipPager } from "./l
 import { cards, empty, link, shown, title } from "./parts.js";
 import { read } from "./reads.js";
 import { groupUrl, topicUrl } from "./routes.js";
-import { isAdmin } from "./state.js";
+import { isAdmin, isTeam } from "./state.js";
 
 const interval = 3_000;
 const maxNames = 5; // of the topics or groups in a row
@@ -54,12 +54,18 @@ function row(it) {
   return [id, isAdmin() ? [...cells, abortButton(it)] : cells];
 }
 
-export function transactionList(transactions) {
+function noTransactions(total, topic) {
+  if (total > 0) return empty("No open transaction has such an id.");
+  const where = topic ? " on this topic" : "";
+  return empty(isTeam() ? `None of your transactions is open${where}. Those of other users aren't shown.` : `No transaction is open${where}.`);
+}
+
+export function transactionList(transactions, topic) {
   const columns = ["Transactional id", "Topics", "Groups", ["Open for", "number"], ["Timeout", "number"]];
   if (isAdmin()) columns.push(["Action", "number"]);
   const list = (all) => {
     const matching = all.filter(({ id }) => matchesSearch(id));
-    if (!matching.length) return empty(all.length ? "No open transaction has such an id." : "No transaction is open.");
+    if (!matching.length) return noTransactions(all.length, topic);
     return [cards(columns, pageOf(matching).map(row)), skipPager(matching.length)];
   };
   return [listControls({}, "Id contains"), shown(transactions, list)];
