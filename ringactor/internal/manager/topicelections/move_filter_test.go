@@ -68,6 +68,24 @@ func TestMovesToOneDiskAddUp(t *testing.T) {
 	}
 }
 
+// Each disk has about 30 logs of equal size, so one more takes it from 80 % to 83 %.
+func TestSpreadingMayFillDisksThatBalancingMayNot(t *testing.T) {
+	state := largeState(t, 10, 100)
+	for reason, want := range map[placement.Reason]int{placement.ZoneSpread: 1, placement.RackSpread: 1, placement.ReplicaBalance: 0} {
+		c := troubledCluster(state, 80)
+		for p := range state.Partitions() {
+			if slices.Contains(p.Replicas, 1) || slices.Contains(p.Replicas, 50) {
+				continue
+			}
+			move := (&newCopy{p: p, reason: reason, replicas: p.Replicas, from: p.Replicas[0]}).moveTo(50)
+			if v := c.filterMoves([]placement.ReplicaMove{move}, nil); len(v.Moves) != want {
+				t.Errorf("%d moves for %v pass, want %d", len(v.Moves), reason, want)
+			}
+			break
+		}
+	}
+}
+
 // BenchmarkGate plans the replicas of 100,000 partitions without reports, and with disks that are more and more full.
 func BenchmarkGate(b *testing.B) {
 	state := largeState(b, 1000, 100)
