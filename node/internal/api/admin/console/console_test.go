@@ -85,7 +85,7 @@ func TestPageInBrowser(t *testing.T) {
 	u.shows("h1", "Healthy")
 	u.shows(".kinds", "There are no kinds yet")
 	u.click("header a", "Cluster")
-	u.Wait("the node with its state and role", `/node1[^]*alive[^]*leader[^]*this node/.test(document.querySelector("table").innerText)`)
+	u.Wait("the node with its state and role", `/node1[^]*alive[^]*leader[^]*this node/.test(document.querySelector("table")?.innerText)`)
 	u.shows(".partitions", "rivven-node topics create")
 	u.shows(".connection", "Live")
 
