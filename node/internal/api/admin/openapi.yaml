@@ -85,11 +85,19 @@ paths:
     get:
       operationId: getBackup
       summary: A backup of every Raft group of the cluster, including all writes acknowledged before the request.
-      description: 'The node collects the groups from the nodes that have them. If groups can''t be read, the error names them. The stream is checksummed and has an end: one that was cut off is refused by rivven-node backup inspect and restore.'
+      description: 'The node collects the groups from the nodes that have them. If groups can''t be read, the error names them. The stream is checksummed and has an end: one that was cut off is refused by rivven-node backup inspect and restore. If the cluster has backup.encrypt_to, the stream is encrypted for those keys with age.'
       parameters:
       - name: partial
         in: query
         description: Leave out the groups that can't be read.
+        schema: {type: boolean}
+      - name: without_logs
+        in: query
+        description: Leave out the events of all topics.
+        schema: {type: boolean}
+      - name: unencrypted
+        in: query
+        description: Send plain text although the cluster has backup.encrypt_to.
         schema: {type: boolean}
       - name: progress
         in: query
@@ -121,7 +129,7 @@ paths:
   /v1/backup/keys:
     get:
       operationId: getBackupKeys
-      summary: The public keys for which to encrypt a downloaded backup.
+      summary: The public keys for which backups are encrypted.
       responses:
         '200':
           description: Whether the cluster encrypts, and this node's keys.
@@ -5523,7 +5531,7 @@ components:
           items: {$ref: '#/components/schemas/KeyValue'}
           type: array
         tombstone: {type: boolean, description: '`tombstone` must be set for a record without a value, because that deletes its key in a compacted topic.'}
-        partition: {type: integer, minimum: 0, description: '`partition` defaults to the one that the topic''s producers choose for the key. The records of a request that have neither go to one partition, which the node picks.'}
+        partition: {type: integer, minimum: 0, description: '`partition` defaults to the one that the topic''s hash chooses for the key. In a compacted topic, the partitions that store the key already come first. The records of a request that have neither go to one partition, which the node picks.'}
       additionalProperties: false
       type: object
       description: NewRecord is a record to be written. A topic without log.records=true uses the key only to choose the partition, and refuses headers and tombstones.
@@ -6176,6 +6184,10 @@ components:
         records:
           items: {$ref: '#/components/schemas/RecordPlace'}
           type: array
+        copies:
+          items: {$ref: '#/components/schemas/RecordPlace'}
+          type: array
+          description: '`copies` has the further places of records whose key is stored in several partitions of a compacted topic.'
       type: object
       required: [records]
       description: RecordsWritten says where records were stored, in the order of the request.
