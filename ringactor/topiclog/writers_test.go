@@ -40,6 +40,12 @@ func (c *cluster) trimThrough(last topiclog.Cursor) {
 	c.must(err)
 }
 
+// removeThrough waits until the events have left the files too, where a small trim lets them linger.
+func (c *cluster) removeThrough(last topiclog.Cursor) {
+	c.trimThrough(last)
+	c.sleep(5 * time.Minute)
+}
+
 func (c *cluster) restartInSync(nodes ...*testkit.Node) {
 	c.restart(nodes...)
 	c.sleep(10 * time.Second)
@@ -169,7 +175,7 @@ func TestDamagedTableIsRebuiltOrFetched(t *testing.T) {
 		simulate(t, testkit.Scenario{}, func(c *cluster) {
 			c.create("orders", topic.Config{Partitions: 1, ReplicationFactor: tc.copies})
 			first, n := c.stamped(topiclog.Stamp{Writer: 1}, "tea"), c.leader("orders")
-			c.trimThrough(first)
+			c.removeThrough(first)
 			c.crash(n)
 			for _, name := range n.AppDisk().Names() {
 				if slices.ContainsFunc(tc.suffixes, func(suffix string) bool { return strings.HasSuffix(name, suffix) }) {
