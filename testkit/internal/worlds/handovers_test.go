@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -20,7 +21,8 @@ import (
 )
 
 // TestHandovers sends numbered messages to slow actors, while an operator restarts and adds nodes, moves partitions and
-// resizes the kind. In two seeds of three, faults hit in the middle of that.
+// resizes the kind. In two seeds of three, faults hit in the middle of that. The messages differ in size, and some
+// are requests or have a header.
 func TestHandovers(t *testing.T) {
 	testkit.Run(t, testkit.Scenario{Vary: varyHandovers, Parallel: true})
 }
@@ -28,6 +30,8 @@ func TestHandovers(t *testing.T) {
 const (
 	handoverKeys = 8
 	handoverTime = 20 * time.Second
+	// handoverPage is how many bytes of messages a server gives its successor in one answer.
+	handoverPage = 256 << 10
 )
 
 // handoverFaults says what a seed does beside the planned moves.
@@ -50,16 +54,26 @@ type handovers struct {
 	keys      [handoverKeys]handoverKey
 	lastCrash time.Duration
 	leaving   *testkit.Node
+	stopped   map[*node.Node]bool // the senders that wait for no answer any more
 	joined    bool
 	over      bool
 }
 
 type handoverMessage struct {
-	key     int
-	sender  *node.Node
-	sentAt  time.Duration
-	handled bool
-	dead    error
+	handoverShape
+	sender   *node.Node
+	sentAt   time.Duration
+	handled  bool
+	answered bool
+	dead     error
+}
+
+// handoverShape is what the messages of a burst have in common.
+type handoverShape struct {
+	key       int
+	padding   int
+	tenant    string // the header, if it isn't empty
+	isRequest bool
 }
 
 // handoverKey is a store that fences by key.
@@ -70,9 +84,12 @@ type handoverKey struct {
 }
 
 type handoverActor struct {
-	h       *handovers
-	token   uint64
-	stopped bool
+	h         *handovers
+	token     uint64
+	stopped   bool
+	stopsAt   time.Duration // when it got Stopping, or 0
+	inherited int           // the bytes that it has got from its predecessors' mailboxes
+	after     time.Duration // the latest stopsAt among those
 }
 
 func varyHandovers(r *rand.Rand, s *testkit.Scenario) {
@@ -102,19 +119,51 @@ func (a *handoverActor) Receive(ctx actor.Context) {
 	case *actor.Started:
 		a.token = ringactor.IdentityOf(ctx).Token
 	case *actor.Stopping:
+		a.stopsAt = h.Now()
 		save := sleep(time.Duration(1+h.rand.IntN(2)*1500) * time.Millisecond)
 		ringactor.Await(ctx, func(ctx context.Context, n ringactor.Node) error {
 			defer func() { a.stopped = true }()
 			return save(ctx, n)
 		}, nil)
-	case *wrapperspb.Int64Value:
-		a.handle(m.GetValue())
+	case *wrapperspb.StringValue:
+		number := numberOf(m)
+		sent := h.messages[number]
+		isWhole := tenantOf(ctx) == sent.tenant && m.GetValue() == sent.text(number)
+		h.Require("handovers: a message keeps its content and its headers", isWhole, "%d has %q", number, tenantOf(ctx))
+		h.Require("handovers: only a request has a sender", sent.isRequest == (ctx.Sender() != nil), "%d", number)
+		a.handle(number)
 		ringactor.Await(ctx, sleep(40*time.Millisecond), func(error) {
-			if ctx.Sender() != nil {
-				ctx.Respond(m)
+			if sent.isRequest {
+				ctx.Respond(sent.envelope(wrapperspb.Int64(number)))
 			}
 		})
 	}
+}
+
+func (s handoverShape) text(number int64) string {
+	return fmt.Sprint(number, " ", strings.Repeat("x", s.padding))
+}
+
+func numberOf(message any) int64 {
+	text, _ := message.(*wrapperspb.StringValue)
+	digits, _, _ := strings.Cut(text.GetValue(), " ")
+	number, _ := strconv.ParseInt(digits, 10, 64)
+	return number
+}
+
+func (s handoverShape) envelope(message any) *actor.MessageEnvelope {
+	envelope := &actor.MessageEnvelope{Message: message}
+	if s.tenant != "" {
+		envelope.SetHeader("tenant", s.tenant)
+	}
+	return envelope
+}
+
+func tenantOf(ctx actor.Context) string {
+	if header := ctx.MessageHeader(); header != nil {
+		return header.Get("tenant")
+	}
+	return ""
 }
 
 func (a *handoverActor) handle(number int64) {
@@ -133,6 +182,12 @@ func (a *handoverActor) handle(number int64) {
 			return
 		}
 		h.Sometimes("a message is inherited", h.Now()-m.sentAt > 2*time.Second)
+		a.after = max(a.after, k.owner.stopsAt)
+	}
+	if m.sentAt < a.after-2*time.Second { // the predecessor has had it during its grace
+		a.inherited += m.padding
+		h.Sometimes("a backlog fills several pages", a.inherited > 2*handoverPage)
+		h.Sometimes("a request with a header is inherited", m.isRequest && m.tenant != "")
 	}
 	k.owner, k.servedAt = a, m.sentAt
 	h.Require("handovers: messages keep their order", number >= k.last[m.sender], "%d after %d", number, k.last[m.sender])
@@ -142,18 +197,46 @@ func (a *handoverActor) handle(number int64) {
 func (h *handovers) onEvent(event any) {
 	switch event := event.(type) {
 	case *ringactor.DeadLetter:
-		number, _ := event.Message.(*wrapperspb.Int64Value)
-		h.onDropped(number.GetValue(), event.Err)
+		number, isLate := numberOf(event.Message), isSenderStopping(event.Err)
+		isHarmless := h.faults != onlyPlanned || isLate && !errors.Is(event.Err, ringactor.ErrUnknownOutcome)
+		h.Require("handovers: planned moves lose no message", isHarmless, "%d: %v", number, event.Err)
+		h.onDropped(number, event.Err)
 	case *actor.DeadLetterEvent:
-		_, isOwn := event.Message.(*wrapperspb.Int64Value)
+		_, isOwn := event.Message.(*wrapperspb.StringValue)
 		h.Require("handovers: only the app's messages are dead letters", isOwn, "%T to %v", event.Message, event.PID)
 	}
 }
 
+func isSenderStopping(why error) bool {
+	return strings.HasSuffix(why.Error(), "node is stopping") || strings.HasSuffix(why.Error(), "starting or stopping")
+}
+
+// handoverCaller is the sender of a node's requests. The RequestId of its PID is the number of the request, plus one.
+type handoverCaller struct{ h *handovers }
+
+func (c handoverCaller) SendUserMessage(pid *actor.PID, message any) {
+	h, number := c.h, int64(pid.RequestId-1)
+	m := h.messages[number]
+	h.Require("handovers: a request is answered once", !m.answered, "%d again", number)
+	m.answered = true
+	header, content, _ := actor.UnwrapEnvelope(message)
+	if failure, ok := content.(*ringactor.Failed); ok {
+		isHarmless := h.faults != onlyPlanned || isSenderStopping(failure.AsError())
+		h.Require("handovers: planned moves lose no message", isHarmless, "request %d: %v", number, failure)
+		h.onDropped(number, failure.AsError())
+		return
+	}
+	answer, _ := content.(*wrapperspb.Int64Value)
+	isRight := m.handled && answer.GetValue() == number && (m.tenant == "" || header.Get("tenant") == m.tenant)
+	h.Require("handovers: a request gets its own answer", isRight, "%d gets %v", number, content)
+}
+
+func (handoverCaller) SendSystemMessage(*actor.PID, any) {}
+
+func (handoverCaller) Stop(*actor.PID) {}
+
 func (h *handovers) onDropped(number int64, why error) {
 	m, isUnknown := h.messages[number], errors.Is(why, ringactor.ErrUnknownOutcome)
-	isLate := strings.HasSuffix(why.Error(), "node is stopping") || strings.HasSuffix(why.Error(), "starting or stopping")
-	h.Require("handovers: planned moves lose no message", h.faults != onlyPlanned || isLate && !isUnknown, "%d: %v", number, why)
 	h.Require("handovers: a dropped message has no effect", !m.handled || isUnknown, "%d: %v", number, why)
 	if m.dead == nil && !m.handled {
 		h.open--
@@ -169,22 +252,48 @@ func (h *handovers) serve(ctx context.Context, n *node.Node) error {
 		}
 		return time.Duration(h.rand.IntN(300)) * time.Millisecond
 	}
-	for !h.over && testkit.Sleep(ctx, pause()) == nil {
-		key, count := h.rand.IntN(handoverKeys), 1
+	caller, _ := n.System().ProcessRegistry.Add(handoverCaller{h}, "caller")
+	for !h.over {
+		if testkit.Sleep(ctx, pause()) != nil {
+			h.stopped[n] = true
+			break
+		}
+		shape, count := h.drawShape(), 1
 		if h.rand.IntN(8) == 0 && h.open < 400 && h.Now() < handoverTime {
 			count = 200
 		}
 		for range count {
-			h.messages = append(h.messages, &handoverMessage{key: key, sender: n, sentAt: h.Now()})
-			h.open++
-			n.System().Root.Send(h.kind.PID(fmt.Sprint(key)), wrapperspb.Int64(int64(len(h.messages)-1)))
+			h.send(n, caller, shape)
 		}
 	}
 	return nil
 }
 
+func (h *handovers) drawShape() handoverShape {
+	return handoverShape{
+		key:       h.rand.IntN(handoverKeys),
+		padding:   []int{0, 0, 600, 8 << 10}[h.rand.IntN(4)], // only small sends share a request of the router
+		tenant:    []string{"", "", "acme", "umbrella"}[h.rand.IntN(4)],
+		isRequest: h.rand.IntN(3) == 0,
+	}
+}
+
+func (h *handovers) send(n *node.Node, caller *actor.PID, shape handoverShape) {
+	number := len(h.messages)
+	h.messages = append(h.messages, &handoverMessage{handoverShape: shape, sender: n, sentAt: h.Now()})
+	h.open++
+	message := wrapperspb.String(shape.text(int64(number)))
+	envelope := shape.envelope(message)
+	if shape.isRequest {
+		envelope.Message = &ringactor.Call{Message: message, Timeout: time.Minute}
+		envelope.Sender = &actor.PID{Address: caller.Address, Id: caller.Id, RequestId: uint32(number + 1)}
+	}
+	n.System().Root.Send(h.kind.PID(fmt.Sprint(shape.key)), envelope)
+}
+
 func (h *handovers) setup(w *testkit.World) {
 	h.World, h.rand = w, w.Rand("handovers")
+	h.stopped = map[*node.Node]bool{}
 	for i := range h.keys {
 		h.keys[i].last = map[*node.Node]int64{}
 	}
@@ -202,8 +311,11 @@ func (h *handovers) setup(w *testkit.World) {
 		if !h.over {
 			return errors.New("the senders still run")
 		}
-		for number := len(h.messages) - 1; h.open > 0 && number >= 0 && h.messages[number].sentAt > h.lastCrash; number-- {
-			if m := h.messages[number]; !m.handled && m.dead == nil {
+		for number := len(h.messages) - 1; number >= 0 && h.messages[number].sentAt > h.lastCrash; number-- {
+			switch m := h.messages[number]; {
+			case m.isRequest && !m.answered && !h.stopped[m.sender]:
+				return fmt.Errorf("request %d, which was sent at %v, has no answer", number, m.sentAt)
+			case !m.isRequest && !m.handled && m.dead == nil:
 				return fmt.Errorf("%d, which was sent at %v, is neither", number, m.sentAt)
 			}
 		}
