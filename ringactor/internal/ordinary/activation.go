@@ -91,7 +91,7 @@ type activation struct {
 	tookMessage atomic.Bool
 	isFunction  bool
 	ready       atomic.Bool   // the actor has handled Started, and has not begun to restart since
-	anyStarted  *atomic.Bool  // points to server.anyStarted
+	anyStarted  *atomic.Bool  // points to keyTable.anyStarted
 	cantStart   *atomic.Bool  // points to key.cantStart
 	halted      atomic.Bool   // the actor must take no further message
 	reason      atomic.Uint32 // a StopReason
@@ -131,25 +131,32 @@ type activation struct {
 }
 
 // activate starts the actor of a key. The app's producer runs in this turn, and may panic.
-func (s *server) activate(ctx actor.Context, k *key) (err error) {
+func (ks *keyTable) activate(ctx actor.Context, k *key) (err error) {
 	defer func() {
 		if reason := recover(); reason != nil {
 			err = fmt.Errorf("its producer panicked: %v", reason)
-			boundary.TestOf(ctx.ActorSystem()).Recovered(boundary.Actor{Kind: s.id.Kind, Key: k.name}, err.Error())
+			boundary.TestOf(ctx.ActorSystem()).Recovered(boundary.Actor{Kind: ks.id.Kind, Key: k.name}, err.Error())
 		}
 	}()
 	a := &activation{
-		identity: Identity{Kind: s.id.Kind, Partition: s.id.Partition, Key: k.name, Token: s.token},
-		env:      s.env, mailbox: &k.mailbox, answers: s.answers, metrics: &s.metrics, crashes: s.crashes, anyStarted: &s.anyStarted, cantStart: &k.cantStart, startedAt: s.env.Boot(),
+		identity:    Identity{Kind: ks.id.Kind, Partition: ks.id.Partition, Key: k.name, Token: ks.tenure.token},
+		env:         ks.env,
+		mailbox:     &k.mailbox,
+		answers:     ks.answers,
+		metrics:     &ks.metrics,
+		crashes:     ks.crashes,
+		anyStarted:  &ks.anyStarted,
+		cantStart:   &k.cantStart,
+		stopTimeout: ks.host.settings.StopTimeout,
+		startedAt:   ks.env.Boot(),
 	}
-	a.stopTimeout = s.host.settings.StopTimeout
-	if s.host.perPartition {
-		a.identity.Partitions = s.partitions
+	if ks.host.perPartition {
+		a.identity.Partitions = ks.tenure.partitions
 	}
-	if !s.serving {
-		a.reason.Store(uint32(s.departure.reason))
+	if !ks.tenure.serving {
+		a.reason.Store(uint32(ks.moves.stopReason()))
 	}
-	if err := s.admitStart(a); err != nil {
+	if err := ks.admitStart(a); err != nil {
 		return err
 	}
 	defer func() {
@@ -158,21 +165,21 @@ func (s *server) activate(ctx actor.Context, k *key) (err error) {
 		}
 	}()
 	a.next.Take = a.take
-	props := s.host.settings.Props
+	props := ks.host.settings.Props
 	if a.isFunction = props == nil; a.isFunction {
-		props = actor.PropsFromProducer(func() actor.Actor { return &function{run: s.host.settings.Run, of: a, log: s.log} })
+		props = actor.PropsFromProducer(func() actor.Actor { return &function{run: ks.host.settings.Run, of: a, log: ks.log} })
 	}
 	// The id is not a reserved one, so that other nodes can answer and watch the actor. It is never used again, so that
 	// no actor gets the answers of an earlier actor.
-	s.started++
-	id := fmt.Sprintf("actors$%s/%d/%d", s.id.Kind, s.token, s.started)
+	ks.started++
+	id := fmt.Sprintf("actors$%s/%d/%d", ks.id.Kind, ks.tenure.token, ks.started)
 	own := &activationContext{of: a}
 	props = props.Clone(actors.Named(id), actor.WithContextDecorator(own.decorate), actor.WithOnInit(own.init), actors.Outermost(own.lifecycle))
 	if a.pid, err = ctx.SpawnNamed(props, id); err != nil {
 		return err
 	}
-	k.activation, s.byActor[id] = a, k
-	s.metrics.started.Add(1)
+	k.activation, ks.byActor[id] = a, k
+	ks.metrics.started.Add(1)
 	waiting, _ := k.mailbox.size()
 	for range waiting {
 		ctx.Send(a.pid, &a.next)

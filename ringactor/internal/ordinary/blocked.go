@@ -32,29 +32,29 @@ func (a *activation) limitStop(message any) {
 }
 
 // onStopOverdue leaves an actor behind whose partition stays here. A departure has a timer of its own.
-func (s *server) onStopOverdue(ctx actor.Context, a *activation) {
-	k := s.keys[a.identity.Key]
-	if k == nil || k.activation != a || a.leftBehind || s.departure != nil {
+func (ks *keyTable) onStopOverdue(ctx actor.Context, a *activation) {
+	k := ks.byName[a.identity.Key]
+	if k == nil || k.activation != a || a.leftBehind || ks.moves.stopReason() != StopNone {
 		return
 	}
-	if s.inheritance != nil { // a new token would make the predecessors drop the page that is on its way
-		s.env.After(inheritPause, ctx.Self(), &stopOverdue{a})
+	if ks.moves.isInheriting() { // a new token would make the predecessors drop the page that is on its way
+		ks.env.After(inheritPause, ctx.Self(), &stopOverdue{a})
 		return
 	}
 	if !a.stopping { // it has stopped itself, and leaveBehind must not make that look like the server's wish
 		a.failed = true
 	}
-	s.leaveBehind(ctx, a)
+	ks.leaveBehind(ctx, a)
 	// The actor may still write, so the next one needs a higher token. Each run of a singleton gets one anyway.
 	k.fenced = a.identity.Token
-	if !s.host.singleton && s.serving && s.attempt == nil && a.identity.Token == s.token {
-		s.getToken(ctx, 0)
+	if !ks.host.singleton && ks.tenure.serving && ks.tenure.attempt == nil && a.identity.Token == ks.tenure.token {
+		ks.tenure.getToken(ctx, 0)
 	}
 }
 
 // leaveBehind treats an actor that doesn't stop as if it had. A goroutine can't be ended from outside, and protoactor
 // stops a parent only after its children, so the node could otherwise never stop.
-func (s *server) leaveBehind(ctx actor.Context, a *activation) {
+func (ks *keyTable) leaveBehind(ctx actor.Context, a *activation) {
 	if a.leftBehind {
 		return
 	}
@@ -62,41 +62,41 @@ func (s *server) leaveBehind(ctx actor.Context, a *activation) {
 	a.stop(ctx.ActorSystem())
 	ctx.Stop(a.pid) // whatever it awaits
 	a.reason.Store(uint32(StopReplaced))
-	s.leftBehind = append(s.leftBehind, a)
-	s.warn("an actor has not stopped in time, and is left behind",
-		zap.String("key", a.identity.Key), zap.Duration("stop_timeout", s.host.settings.StopTimeout))
-	s.env.After(0, ctx.Self(), &actor.Terminated{Who: actor.NewPID(a.pid.GetAddress(), a.pid.GetId())})
+	ks.leftBehind = append(ks.leftBehind, a)
+	ks.warn("an actor has not stopped in time, and is left behind",
+		zap.String("key", a.identity.Key), zap.Duration("stop_timeout", ks.host.settings.StopTimeout))
+	ks.env.After(0, ctx.Self(), &actor.Terminated{Who: actor.NewPID(a.pid.GetAddress(), a.pid.GetId())})
 }
 
 // reviewBlocked shows in the node's status whether actors block.
-func (s *server) reviewBlocked(system *actor.ActorSystem) {
-	s.leftBehind = slices.DeleteFunc(s.leftBehind, func(a *activation) bool {
+func (ks *keyTable) reviewBlocked(system *actor.ActorSystem) {
+	ks.leftBehind = slices.DeleteFunc(ks.leftBehind, func(a *activation) bool {
 		_, runs := system.ProcessRegistry.GetLocal(a.pid.GetId())
 		return !runs && a.working.Load() == 0
 	})
-	blocked, now := slices.Clone(s.leftBehind), s.env.Boot()
-	for e := s.byUse.Front(); e != nil; e = e.Next() {
-		if a := keyAt(e).activation; a != nil && a.isBlocked(now, s.host.settings.StopTimeout) {
+	blocked, now := slices.Clone(ks.leftBehind), ks.env.Boot()
+	for e := ks.byUse.Front(); e != nil; e = e.Next() {
+		if a := keyAt(e).activation; a != nil && a.isBlocked(now, ks.host.settings.StopTimeout) {
 			blocked = append(blocked, a)
 		}
 	}
-	if len(blocked) == s.blocked {
+	if len(blocked) == ks.blocked {
 		return
 	}
-	p := actors.Problem{Cause: finding.ActorBlocked.Cause, Group: s.name}
+	p := actors.Problem{Cause: finding.ActorBlocked.Cause, Group: ks.name}
 	if len(blocked) > 0 {
 		key := blocked[0].identity.Key
-		p.Message = fmt.Sprintf("actors of kind %s don't return from a message, or don't stop (%d)", s.id.Kind, len(blocked))
+		p.Message = fmt.Sprintf("actors of kind %s don't return from a message, or don't stop (%d)", ks.id.Kind, len(blocked))
 		p.NextStep = "a dump of the node's goroutines shows where they wait; deploy actors that don't block, " +
 			"because only a restart ends these calls"
 		if key != "" {
 			p.Private = fmt.Sprintf("key %.100q", key)
 		}
-		if len(blocked) > s.blocked {
-			s.warn("an actor blocks", zap.String("key", key), zap.Int("actors", len(blocked)))
+		if len(blocked) > ks.blocked {
+			ks.warn("an actor blocks", zap.String("key", key), zap.Int("actors", len(blocked)))
 		}
 	}
-	s.blocked = len(blocked)
+	ks.blocked = len(blocked)
 	actors.ReportProblem(system, p)
 }
 

@@ -66,72 +66,68 @@ type (
 )
 
 // stepDown stops taking requests, and lets the actors finish the requests that they already have.
-func (s *server) stepDown(ctx actor.Context, why StopReason) {
-	wasServing := s.serving
-	s.endService()
+func (h *handovers) stepDown(ctx actor.Context, why StopReason) {
+	wasServing := h.tenure.serving
+	h.endService()
 	if !wasServing {
 		return
 	}
-	s.log.Debug("stopping the actors of the partition", zap.Int("actors", len(s.keys)))
-	d := &departure{token: s.token, term: s.term, began: s.env.Boot(), successors: map[uint32]*successor{}}
-	s.departure = d
-	if s.inheritance != nil {
+	h.log.Debug("stopping the actors of the partition", zap.Int("actors", h.keys.count()))
+	d := &departure{token: h.tenure.token, term: h.tenure.term, began: h.env.Boot(), successors: map[uint32]*successor{}}
+	h.departure = d
+	if h.inheritance != nil {
 		// Our successor asks the same predecessors, and would get their messages after those that wait here.
-		for _, k := range s.inheritance.waiting {
-			s.dropWaiting(k, "its node no longer leads the partition")
+		for _, k := range h.inheritance.waiting {
+			h.keys.dropWaiting(k, "its node no longer leads the partition")
 		}
-		s.inheritance = nil
+		h.inheritance = nil
 	}
-	if len(s.keys) == 0 {
+	if h.keys.count() == 0 {
 		d.graceOver = true
 	} else {
-		s.env.After(s.host.grace(), ctx.Self(), &graceEnded{d})
-		s.env.After(s.host.stopTime(), ctx.Self(), &stopTimedOut{d})
+		h.env.After(h.host.grace(), ctx.Self(), &graceEnded{d})
+		h.env.After(h.host.stopTime(), ctx.Self(), &stopTimedOut{d})
 	}
-	s.setStopReason(why)
-	for _, k := range s.allKeys() {
-		s.settle(ctx, k)
-	}
+	h.setStopReason(why)
+	h.keys.settleAll(ctx)
 }
 
-func (s *server) endService() {
-	s.serving, s.attempt = false, nil
-	s.closeStreams()
+func (h *handovers) endService() {
+	h.tenure.end()
+	h.sessions.closeStreams()
 }
 
-func (s *server) setStopReason(why StopReason) {
-	s.departure.reason = why
-	for _, k := range s.allKeys() {
-		if k.activation != nil {
-			k.activation.reason.Store(uint32(why))
-		}
+func (h *handovers) setStopReason(why StopReason) {
+	h.departure.reason = why
+	for _, a := range h.keys.activations() {
+		a.reason.Store(uint32(why))
 	}
 }
 
 // handOver is called once it is known that successors will ask for the messages.
-func (s *server) handOver(d *departure) {
+func (h *handovers) handOver(d *departure) {
 	if d.announcement == announced {
 		return
 	}
 	d.announcement = announced
-	d.heard = s.env.Boot()
-	s.tellRouters(&protocol.Reply{HandsOver: true})
+	d.heard = h.env.Boot()
+	h.sessions.tellRouters(d.term, &protocol.Reply{HandsOver: true})
 }
 
 // leavePartition begins a handover that this server hasn't announced itself, because the kind was resized.
-func (s *server) leavePartition(ctx actor.Context) {
-	s.stepDown(ctx, StopMoving)
-	if d := s.departure; d != nil && d.announcement != announced {
-		s.setStopReason(StopMoving)
-		s.handOver(d)
+func (h *handovers) leavePartition(ctx actor.Context) {
+	h.stepDown(ctx, StopMoving)
+	if d := h.departure; d != nil && d.announcement != announced {
+		h.setStopReason(StopMoving)
+		h.handOver(d)
 	}
 }
 
 // endGrace stops the actors that are still running.
-func (s *server) endGrace(ctx actor.Context, d *departure) {
+func (h *handovers) endGrace(ctx actor.Context, d *departure) {
 	d.graceOver = true
-	for _, k := range s.allKeys() {
-		if a := k.activation; a != nil && a.identity.Token <= d.token {
+	for _, a := range h.keys.activations() {
+		if a.identity.Token <= d.token {
 			a.stop(ctx.ActorSystem())
 		}
 	}
@@ -139,94 +135,82 @@ func (s *server) endGrace(ctx actor.Context, d *departure) {
 
 // endStopTime leaves the actors behind that have not stopped, so that their keys can have new ones. It also fails the
 // requests that they have left unanswered.
-func (s *server) endStopTime(ctx actor.Context, d *departure) {
-	for _, k := range s.allKeys() {
-		if a := k.activation; a != nil && a.identity.Token <= d.token {
-			s.leaveBehind(ctx, a)
+func (h *handovers) endStopTime(ctx actor.Context, d *departure) {
+	for _, a := range h.keys.activations() {
+		if a.identity.Token <= d.token {
+			h.keys.leaveBehind(ctx, a)
 		}
 	}
-	for _, m := range s.answers.withdrawIf(func(m *message) bool { return m.begun.Load() && m.arrived <= d.began }) {
-		s.reply(m, unknown("the actor was stopped before it answered"))
-		s.onRequestEnded(ctx, m.key, s.env.Boot())
-	}
+	h.keys.failUnanswered(ctx, d.began)
 }
 
 // continueDeparture ends the departure when no actor runs, and nobody will take further messages.
-func (s *server) continueDeparture(ctx actor.Context) {
-	d := s.departure
+func (h *handovers) continueDeparture(ctx actor.Context) {
+	d := h.departure
 	if d == nil || d.announcement == announcing {
 		return
 	}
 	if d.announcement != announced {
-		if d.graceOver && !s.mayAnnounce() && !d.dropped {
+		if d.graceOver && !h.mayAnnounce() && !d.dropped {
 			d.dropped = true
-			s.dropAll("its node no longer leads the partition")
+			h.keys.dropAll("its node no longer leads the partition")
 		}
 		return
 	}
-	if len(s.byActor) > 0 {
+	if h.keys.hasActors() {
 		return
 	}
 	if d.expected == 0 || d.finished < d.expected {
-		if until := d.heard + s.patience(); s.env.Boot() < until {
-			s.departureAlarm.Set(ctx, until, &departureDue{})
+		if until := d.heard + h.patience(); h.env.Boot() < until {
+			h.departureAlarm.Set(ctx, until, &departureDue{})
 			return
 		}
 	}
-	if len(s.keys) > 0 {
-		s.warn("no successor has taken the waiting messages, so they are dead letters", zap.Int("keys", len(s.keys)))
+	if h.keys.count() > 0 {
+		h.warn("no successor has taken the waiting messages, so they are dead letters", zap.Int("keys", h.keys.count()))
 	}
-	s.endDeparture("its partition has no successor")
+	h.endDeparture("its partition has no successor")
 }
 
-func (s *server) patience() time.Duration {
+func (h *handovers) patience() time.Duration {
 	switch {
-	case !s.host.retired.Load():
+	case !h.host.retired.Load():
 		return successorPatience
-	case len(s.keys) > 0:
+	case h.keys.count() > 0:
 		return retiredPatience
 	}
 	return emptyPatience
 }
 
 // isDeparting reports whether the server has actors or messages of a service that has ended, or waits for successors.
-func (s *server) isDeparting() bool {
-	d := s.departure
-	return d != nil && (len(s.keys) > 0 || d.announcement == announcing || d.announcement == announced)
+func (h *handovers) isDeparting() bool {
+	d := h.departure
+	return d != nil && (h.keys.count() > 0 || d.announcement == announcing || d.announcement == announced)
 }
 
 // endDeparture drops the messages that no successor has taken, or has confirmed.
-func (s *server) endDeparture(why string) {
-	s.dropUnconfirmed()
-	s.dropAll(why)
-	s.departure = nil
-}
-
-func (s *server) dropAll(why string) {
-	for _, k := range s.allKeys() {
-		s.dropWaiting(k, why)
-		if k.activation == nil {
-			s.forget(k)
-		}
-	}
+func (h *handovers) endDeparture(why string) {
+	h.dropUnconfirmed()
+	h.keys.dropAll(why)
+	h.departure = nil
 }
 
 // resume ends a departure because this server serves again, with a new token. The next actors get the waiting
 // messages only if no other server can have handled newer ones meanwhile.
-func (s *server) resume(ctx actor.Context, isOwnPredecessor bool) {
-	d := s.departure
+func (h *handovers) resume(ctx actor.Context, isOwnPredecessor bool) {
+	d := h.departure
 	if d == nil {
 		return
 	}
-	for _, k := range s.allKeys() {
-		if a := k.activation; a != nil && !a.isFunction { // a function has the rest of its time to return
+	for _, a := range h.keys.activations() {
+		if !a.isFunction { // a function has the rest of its time to return
 			a.stop(ctx.ActorSystem())
 		}
 	}
-	if isOwnPredecessor && d.announcement == announced || d.term == s.term {
-		s.dropUnconfirmed()
-		s.departure = nil
+	if isOwnPredecessor && d.announcement == announced || d.term == h.tenure.term {
+		h.dropUnconfirmed()
+		h.departure = nil
 		return
 	}
-	s.endDeparture("another node has led the partition meanwhile")
+	h.endDeparture("another node has led the partition meanwhile")
 }

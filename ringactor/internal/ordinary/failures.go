@@ -39,9 +39,9 @@ type streak struct {
 }
 
 // noteFailure counts the failed run of a singleton, or the failed start of any actor.
-func (s *server) noteFailure(system *actor.ActorSystem, key, why string) {
-	s.reviewStreak(system)
-	f, now := &s.streak, s.env.Boot()
+func (ks *keyTable) noteFailure(system *actor.ActorSystem, key, why string) {
+	ks.reviewStreak(system)
+	f, now := &ks.streak, ks.env.Boot()
 	if f.count == 0 {
 		f.first = now
 	}
@@ -51,26 +51,26 @@ func (s *server) noteFailure(system *actor.ActorSystem, key, why string) {
 	}
 	f.reportAt, f.shown = now+reportInterval, true
 	p := actors.Problem{
-		Cause: finding.ActorsFailing.Cause, Group: s.name, Private: why,
-		Message:  fmt.Sprintf("singleton %s has failed %d times in a row", s.id.Kind, f.count),
-		NextStep: fmt.Sprintf(`read the errors in the node's log, and repair what they name; "rivven-node kinds describe %s" shows which node leads now`, s.id.Kind),
+		Cause: finding.ActorsFailing.Cause, Group: ks.name, Private: why,
+		Message:  fmt.Sprintf("singleton %s has failed %d times in a row", ks.id.Kind, f.count),
+		NextStep: fmt.Sprintf(`read the errors in the node's log, and repair what they name; "rivven-node kinds describe %s" shows which node leads now`, ks.id.Kind),
 	}
 	switch {
-	case s.host.perPartition:
-		p.Message = fmt.Sprintf("the actor of partition %s/%d has failed %d times in a row", s.id.Kind, s.id.Partition, f.count)
-	case !s.host.singleton:
-		p.Message = fmt.Sprintf("actors of kind %s have failed to start %d times in a row", s.id.Kind, f.count)
+	case ks.host.perPartition:
+		p.Message = fmt.Sprintf("the actor of partition %s/%d has failed %d times in a row", ks.id.Kind, ks.id.Partition, f.count)
+	case !ks.host.singleton:
+		p.Message = fmt.Sprintf("actors of kind %s have failed to start %d times in a row", ks.id.Kind, f.count)
 		p.Private = fmt.Sprintf("key %.100q: %s", key, why)
 	}
 	actors.ReportProblem(system, p)
-	if s.serving && !s.hasWorkingActors() {
-		s.tellHost(system, &vitals.Failing{Group: s.name})
+	if ks.tenure.serving && !ks.hasWorkingActors() {
+		tellHost(system, &vitals.Failing{Group: ks.name})
 	}
 }
 
 // hasWorkingActors reports whether any actor is running, and would lose its state if the partition moved to another node.
-func (s *server) hasWorkingActors() bool {
-	for e := s.byUse.Front(); e != nil; e = e.Next() {
+func (ks *keyTable) hasWorkingActors() bool {
+	for e := ks.byUse.Front(); e != nil; e = e.Next() {
 		if a := keyAt(e).activation; a != nil && a.ready.Load() && !a.stopping {
 			return true
 		}
@@ -80,56 +80,62 @@ func (s *server) hasWorkingActors() bool {
 
 // reviewStreak resets the count of consecutive failures if the last one is old, or if a key's actor has started since
 // the last call. The start of a singleton proves nothing, because it may fail right afterwards.
-func (s *server) reviewStreak(system *actor.ActorSystem) {
-	started := s.anyStarted.Swap(false) && !s.host.singleton
-	switch quiet := s.env.Boot() - s.streak.last; {
+func (ks *keyTable) reviewStreak(system *actor.ActorSystem) {
+	started := ks.anyStarted.Swap(false) && !ks.host.singleton
+	switch quiet := ks.env.Boot() - ks.streak.last; {
 	case started || quiet >= streakMemory:
-		s.endStreak(system, started || s.serving && s.host.singleton)
+		ks.endStreak(system, started || ks.tenure.serving && ks.host.singleton)
 	case quiet >= findingTime:
-		s.withdrawFinding(system)
+		ks.withdrawFinding(system)
 	}
 }
 
-func (s *server) withdrawFinding(system *actor.ActorSystem) {
-	if s.streak.shown {
-		s.streak.shown = false
-		actors.ReportProblem(system, actors.Problem{Cause: finding.ActorsFailing.Cause, Group: s.name})
+func (ks *keyTable) withdrawFinding(system *actor.ActorSystem) {
+	if ks.streak.shown {
+		ks.streak.shown = false
+		actors.ReportProblem(system, actors.Problem{Cause: finding.ActorsFailing.Cause, Group: ks.name})
 	}
 }
 
 // endStreak resets the count of consecutive failures, and withdraws their finding. works says that the app's code has
 // run well on this node.
-func (s *server) endStreak(system *actor.ActorSystem, works bool) {
-	s.withdrawFinding(system)
-	if works && s.streak.reportAt != 0 {
-		s.tellHost(system, &vitals.Failing{Group: s.name, Ended: true})
+func (ks *keyTable) endStreak(system *actor.ActorSystem, works bool) {
+	ks.withdrawFinding(system)
+	if works && ks.streak.reportAt != 0 {
+		tellHost(system, &vitals.Failing{Group: ks.name, Ended: true})
 	}
-	s.streak = streak{}
+	ks.streak = streak{}
 }
 
-func (*server) tellHost(system *actor.ActorSystem, m *vitals.Failing) {
+// endFailures withdraws what the status and the crash guard know of the actors, because the server stops.
+func (ks *keyTable) endFailures(system *actor.ActorSystem) {
+	ks.endStreak(system, false)
+	ks.singletonRun.Close()
+}
+
+func tellHost(system *actor.ActorSystem, m *vitals.Failing) {
 	system.Root.Send(system.NewLocalPID(actors.NameGroups), m)
 }
 
 // noteEndOfRun updates the streak of failures when a singleton has ended by itself.
-func (s *server) noteEndOfRun(system *actor.ActorSystem, a *activation) {
+func (ks *keyTable) noteEndOfRun(system *actor.ActorSystem, a *activation) {
 	if a.fault != "" {
-		s.noteFailure(system, "", a.fault)
+		ks.noteFailure(system, "", a.fault)
 	} else {
-		s.endStreak(system, true)
+		ks.endStreak(system, true)
 	}
 }
 
 // startsIn notes when the key's actor starts again. If its last start has failed, the callers who won't wait that
 // long are told so now. They would otherwise time out without a reason.
-func (s *server) startsIn(k *key, pause time.Duration) {
+func (ks *keyTable) startsIn(k *key, pause time.Duration) {
 	if !k.cantStart.Load() {
 		return
 	}
-	k.nextStart = s.env.Boot() + pause
+	k.nextStart = ks.env.Boot() + pause
 	for _, m := range k.mailbox.removeIf(k.startsTooLateFor) {
-		s.metrics.dropped.Add(1)
-		s.answers.fail(m.sender, undelivered(s.cantStartText()))
+		ks.metrics.dropped.Add(1)
+		ks.answers.fail(m.sender, undelivered(ks.cantStartText()))
 	}
 }
 
@@ -139,6 +145,6 @@ func (k *key) startsTooLateFor(m *message) bool {
 
 // cantStartText tells callers that an actor can't start. It leaves out the text of the panic, which may
 // contain users' data.
-func (s *server) cantStartText() string {
-	return fmt.Sprintf("it can't start; the log of node %d says why", s.node)
+func (ks *keyTable) cantStartText() string {
+	return fmt.Sprintf("it can't start; the log of node %d says why", ks.tenure.node)
 }

@@ -53,22 +53,22 @@ type predecessor struct {
 // expiryDue is the timer after which the requests that wait for predecessors are checked.
 type expiryDue struct{ of *inheritance }
 
-func (s *server) inherit(ctx actor.Context, from []*metadata.Predecessor, partitions uint32) {
+func (h *handovers) inherit(ctx actor.Context, from []*metadata.Predecessor, partitions uint32) {
 	in := &inheritance{partitions: partitions, routers: map[routerProcess]*session{}}
-	s.inheritance = in
+	h.inheritance = in
 	for _, p := range from {
 		pid := actor.NewPID(p.GetAddress(), actors.DurablePrefix+p.GetGroup())
-		if p.GetNodeId() == s.node {
+		if p.GetNodeId() == h.tenure.node {
 			pid = ctx.ActorSystem().NewLocalPID(pid.GetId())
 		}
 		in.predecessors = append(in.predecessors, &predecessor{
-			of: in, node: p.GetNodeId(), pid: pid, successors: p.GetSuccessors(), heard: s.env.Boot(),
+			of: in, node: p.GetNodeId(), pid: pid, successors: p.GetSuccessors(), heard: h.env.Boot(),
 		})
 	}
 	for _, p := range in.predecessors {
-		s.askPredecessor(ctx, p)
+		h.askPredecessor(ctx, p)
 	}
-	s.env.After(expiryMargin/3, ctx.Self(), &expiryDue{in})
+	h.env.After(expiryMargin/3, ctx.Self(), &expiryDue{in})
 }
 
 // isBusy reports whether a predecessor may still have an actor or messages of a key. A nil inheritance has no busy key.
@@ -76,33 +76,33 @@ func (in *inheritance) isBusy(key string) bool {
 	return in != nil && slices.ContainsFunc(in.predecessors, func(p *predecessor) bool { return p.busy == nil || p.busy[key] })
 }
 
-func (s *server) askPredecessor(ctx actor.Context, p *predecessor) {
-	if p.of != s.inheritance {
+func (h *handovers) askPredecessor(ctx actor.Context, p *predecessor) {
+	if p.of != h.inheritance {
 		return
 	}
 	question := &protocol.Inherit{
-		Partition:  s.id.Partition,
+		Partition:  h.id.Partition,
 		Partitions: p.of.partitions,
-		Token:      s.token,
+		Token:      h.tenure.token,
 		Received:   p.received,
 		Successors: p.successors,
 	}
 	actors.Ask(ctx, p.pid, question, inheritTimeout, func(res any, err error) {
-		if p.of != s.inheritance {
+		if p.of != h.inheritance {
 			return // the predecessor reports what it has sent as unconfirmed
 		}
 		if page, ok := res.(*protocol.Inherited); ok {
-			s.onInherited(ctx, p, page)
+			h.onInherited(ctx, p, page)
 		} else {
-			s.onPredecessorSilent(ctx, p, err)
+			h.onPredecessorSilent(ctx, p, err)
 		}
-		s.advance(ctx)
+		h.advance(ctx)
 	})
 }
 
-func (s *server) onInherited(ctx actor.Context, p *predecessor, page *protocol.Inherited) {
-	p.heard, p.failures = s.env.Boot(), 0
-	s.acceptInherited(ctx, page.GetMessages())
+func (h *handovers) onInherited(ctx actor.Context, p *predecessor, page *protocol.Inherited) {
+	p.heard, p.failures = h.env.Boot(), 0
+	h.acceptInherited(ctx, page.GetMessages())
 	if !page.GetAllBusy() {
 		p.busy = make(map[string]bool, len(page.GetBusyKeys()))
 		for _, key := range page.GetBusyKeys() {
@@ -114,108 +114,84 @@ func (s *server) onInherited(ctx actor.Context, p *predecessor, page *protocol.I
 		p.of.predecessors = slices.DeleteFunc(p.of.predecessors, func(other *predecessor) bool { return other == p })
 	case len(page.GetMessages()) > 0:
 		p.received++
-		s.askPredecessor(ctx, p)
+		h.askPredecessor(ctx, p)
 	default:
-		s.env.After(inheritPause, ctx.Self(), p)
+		h.env.After(inheritPause, ctx.Self(), p)
 	}
-	s.continueInheritance(ctx)
+	h.continueInheritance(ctx)
 }
 
-// acceptInherited puts messages before those that routers have sent to this server.
-func (s *server) acceptInherited(ctx actor.Context, messages []*protocol.WaitingMessage) {
-	now := s.env.Boot()
-	byKey := map[*key][]*message{}
-	var keys []*key
-	for _, waiting := range messages {
-		m := newMessage(s.routerOf(waiting), waiting.GetRequest(), now)
-		m.trace = actors.TraceContext(waiting.GetTrace())
-		m.inherited, m.exempt = true, true
-		m.key = s.addKey(s.keyName(m.name), true)
-		if m.deadline != 0 {
-			s.answers.add(m)
-			m.key.requests++
-		}
-		if _, isListed := byKey[m.key]; !isListed { // also if the message is dropped, or the key would never be forgotten
-			keys = append(keys, m.key)
-			byKey[m.key] = nil
-		}
-		if s.host.bytes.Load() > 2*maxHostBytes {
-			s.drop(m, busy("%d MiB of messages wait for the actors of kind %q on node %d", 2*maxHostBytes>>20, s.id.Kind, s.node))
-			continue
-		}
-		byKey[m.key] = append(byKey[m.key], m)
+func (h *handovers) acceptInherited(ctx actor.Context, page []*protocol.WaitingMessage) {
+	now := h.env.Boot()
+	messages := make([]*message, len(page))
+	for i, waiting := range page {
+		messages[i] = newMessage(h.routerOf(waiting), waiting.GetRequest(), now)
+		messages[i].trace = actors.TraceContext(waiting.GetTrace())
 	}
-	for _, k := range keys {
-		k.mailbox.insertInherited(byKey[k])
-		s.use(k, now)
-		s.settle(ctx, k)
-	}
-	if len(messages) > 0 {
-		s.metrics.inherited.Add(uint64(len(messages)))
-		s.sweepAlarm.Set(ctx, now+sweepInterval, &sweepDue{})
-	}
+	h.keys.deliverInherited(ctx, messages, now)
 }
 
 // routerOf returns a session without a stream, through which an inherited request is answered.
-func (s *server) routerOf(m *protocol.WaitingMessage) *session {
+func (h *handovers) routerOf(m *protocol.WaitingMessage) *session {
 	process := routerProcess{m.GetRouterAddress(), m.GetRouterId(), m.GetIncarnation()}
-	r := s.inheritance.routers[process]
+	r := h.inheritance.routers[process]
 	if r == nil {
 		r = &session{incarnation: process.incarnation, pid: actor.NewPID(process.address, process.id)}
-		s.inheritance.routers[process] = r
+		h.inheritance.routers[process] = r
 	}
 	return r
 }
 
 // onPredecessorSilent gives up only after two failures, because one may be due to a pause of this process.
-func (s *server) onPredecessorSilent(ctx actor.Context, p *predecessor, err error) {
+func (h *handovers) onPredecessorSilent(ctx actor.Context, p *predecessor, err error) {
 	p.failures++
-	if p.failures < 2 || s.env.Boot()-p.heard < predecessorPatience {
-		s.env.After(4*inheritPause, ctx.Self(), p)
+	if p.failures < 2 || h.env.Boot()-p.heard < predecessorPatience {
+		h.env.After(4*inheritPause, ctx.Self(), p)
 		return
 	}
-	s.warn("the last leader doesn't answer, so the actors start without its messages", zap.Uint64("node_id", p.node), zap.Error(err))
+	h.warn("the last leader doesn't answer, so the actors start without its messages", zap.Uint64("node_id", p.node), zap.Error(err))
 	p.givenUp = true
-	s.continueInheritance(ctx)
+	h.continueInheritance(ctx)
 }
 
 // continueInheritance starts the actors whose keys are no longer busy.
-func (s *server) continueInheritance(ctx actor.Context) {
-	in := s.inheritance
+func (h *handovers) continueInheritance(ctx actor.Context) {
+	in := h.inheritance
 	switch {
 	case len(in.predecessors) == 0:
-		s.inheritance = nil
-		s.recordOwner(ctx, s.token)
+		h.inheritance = nil
+		h.tenure.recordOwner(ctx, h.tenure.token)
 	case !slices.ContainsFunc(in.predecessors, func(p *predecessor) bool { return !p.givenUp }):
 		// Newer messages must wait until the metadata knows. If this node failed, the next leader would otherwise ask the
 		// same predecessor, and handle its older messages after them.
-		s.recordOwner(ctx, s.token)
+		h.tenure.recordOwner(ctx, h.tenure.token)
 	}
-	s.startWaiting(ctx, in)
+	h.startWaiting(ctx, in)
 }
 
 // onOwnerRecorded ends an inheritance that has given up its last predecessors.
-func (s *server) onOwnerRecorded(ctx actor.Context) {
-	if in := s.inheritance; in != nil {
-		s.inheritance = nil
-		s.startWaiting(ctx, in)
+func (h *handovers) onOwnerRecorded(ctx actor.Context) {
+	if in := h.inheritance; in != nil {
+		h.inheritance = nil
+		h.startWaiting(ctx, in)
 	}
+	h.advance(ctx)
 }
 
-func (s *server) startWaiting(ctx actor.Context, in *inheritance) {
+func (h *handovers) startWaiting(ctx actor.Context, in *inheritance) {
 	waiting := in.waiting
 	in.waiting = nil
 	for _, k := range waiting {
 		k.waitsFor = nil
 		if k.place != nil {
-			s.settle(ctx, k)
+			h.keys.settle(ctx, k)
 		}
 	}
 }
 
 // awaitPredecessors reports whether a key is busy. If so, it is settled again later.
-func (s *server) awaitPredecessors(k *key) bool {
-	in := s.inheritance
+func (h *handovers) awaitPredecessors(k *key) bool {
+	in := h.inheritance
 	if !in.isBusy(k.name) {
 		return false
 	}
@@ -228,13 +204,13 @@ func (s *server) awaitPredecessors(k *key) bool {
 
 // expireWaiting refuses the requests that have run out of time while they waited for a predecessor. Those with the
 // default timeout first get as much more as the kind has added to its actors' time to stop.
-func (s *server) expireWaiting(ctx actor.Context, in *inheritance) {
-	if in != s.inheritance {
+func (h *handovers) expireWaiting(ctx actor.Context, in *inheritance) {
+	if in != h.inheritance {
 		return
 	}
-	s.env.After(expiryMargin/3, ctx.Self(), &expiryDue{in})
-	due := s.env.Boot() + expiryMargin
-	extension := s.host.settings.StopTimeout - DefaultStopTimeout
+	h.env.After(expiryMargin/3, ctx.Self(), &expiryDue{in})
+	due := h.env.Boot() + expiryMargin
+	extension := h.host.settings.StopTimeout - DefaultStopTimeout
 	for _, k := range in.waiting {
 		if k.requests == 0 {
 			continue
@@ -243,12 +219,12 @@ func (s *server) expireWaiting(ctx actor.Context, in *inheritance) {
 			if m.deadline != 0 && m.deadline < due && m.defaultTimeout && extension > 0 {
 				m.defaultTimeout = false
 				m.deadline += extension
-				s.queueReply(m.session, &protocol.Reply{Number: m.number, ExtensionMs: uint32(extension.Milliseconds())}) //nolint:gosec // it is positive
+				h.sessions.queueReply(m.session, &protocol.Reply{Number: m.number, ExtensionMs: uint32(extension.Milliseconds())}) //nolint:gosec // it is positive
 			}
 			// One with a very short timeout keeps half of it, because most moves take only milliseconds.
-			return m.deadline != 0 && m.deadline < due && s.env.Boot() > (m.arrived+m.deadline)/2
+			return m.deadline != 0 && m.deadline < due && h.env.Boot() > (m.arrived+m.deadline)/2
 		}) {
-			s.drop(m, undelivered("its time has run out while the last actor of its key stopped"))
+			h.keys.drop(m, undelivered("its time has run out while the last actor of its key stopped"))
 		}
 	}
 }

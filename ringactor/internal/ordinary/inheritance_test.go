@@ -35,12 +35,12 @@ func TestInheritedMessageAboveTheLimitLeavesNoKey(t *testing.T) {
 		s := newServer(host, partition.Group{Kind: "meter"}, nil)
 		s.env = sys.Env()
 		s.metrics = newInstruments(sys.Metrics(), "meter")
-		s.answers = newReturnAddress(ctx)
-		s.serving = true
-		s.token = 1
-		s.inheritance = &inheritance{routers: map[routerProcess]*session{}}
-		s.acceptInherited(ctx, page)
-		ctx.Respond(len(s.keys))
+		s.keys.answers = newReturnAddress(ctx)
+		s.tenure.serving = true
+		s.tenure.token = 1
+		s.handovers.inheritance = &inheritance{routers: map[routerProcess]*session{}}
+		s.handovers.acceptInherited(ctx, page)
+		ctx.Respond(s.keys.count())
 	}))
 	page := []*protocol.WaitingMessage{
 		{Request: &protocol.Request{Key: "sent", Message: &anypb.Any{}}},

@@ -44,9 +44,9 @@ type release struct {
 	until time.Duration
 }
 
-func (s *server) retire(ctx actor.Context) {
-	s.host.retired.Store(true)
-	s.retirement = &retirement{sender: ctx.Sender()}
+func (h *handovers) retire(ctx actor.Context) {
+	h.host.retired.Store(true)
+	h.retirement = &retirement{sender: ctx.Sender()}
 }
 
 // retireAgain is the timer after which a node that stops gives away a leadership that it has got since its [Retire], for
@@ -54,67 +54,67 @@ func (s *server) retire(ctx actor.Context) {
 // does. The pause keeps the leadership from racing around when all nodes stop.
 type retireAgain struct{}
 
-func (s *server) onRetireAgain() {
-	if s.retirement == nil && s.leads() {
-		s.retirement = &retirement{}
+func (h *handovers) onRetireAgain() {
+	if h.retirement == nil && h.tenure.leads() {
+		h.retirement = &retirement{}
 	}
 }
 
 // continueRetirement asks for a transfer of the leadership, which comes back as a [handover.Yield].
-func (s *server) continueRetirement(ctx actor.Context) {
-	r := s.retirement
-	if r == nil || r.transferring || s.inheritance != nil {
+func (h *handovers) continueRetirement(ctx actor.Context) {
+	r := h.retirement
+	if r == nil || r.transferring || h.inheritance != nil {
 		return
 	}
-	s.stepDown(ctx, StopMoving)
-	if !s.leads() || r.triedAt != 0 && !s.isDeparting() {
-		if !s.isDeparting() {
-			s.endRetirement(ctx)
+	h.stepDown(ctx, StopMoving)
+	if !h.tenure.leads() || r.triedAt != 0 && !h.isDeparting() {
+		if !h.isDeparting() {
+			h.endRetirement(ctx)
 		}
 		return
 	}
-	if len(s.yields) > 0 {
+	if len(h.yields) > 0 {
 		return
 	}
-	if r.triedAt != 0 && s.env.Boot() < r.triedAt+transferPause {
-		s.departureAlarm.Set(ctx, r.triedAt+transferPause, &departureDue{})
+	if r.triedAt != 0 && h.env.Boot() < r.triedAt+transferPause {
+		h.departureAlarm.Set(ctx, r.triedAt+transferPause, &departureDue{})
 		return
 	}
 	r.transferring = true
-	to, request := handover.Route(ctx.ActorSystem(), s.name, s.group)
+	to, request := handover.Route(ctx.ActorSystem(), h.name, h.group)
 	actors.Ask(ctx, to, request, transferTimeout, func(any, error) {
 		r.transferring = false
-		r.triedAt = s.env.Boot()
-		s.advance(ctx)
+		r.triedAt = h.env.Boot()
+		h.advance(ctx)
 	})
 }
 
-func (s *server) endRetirement(ctx actor.Context) {
-	if sender := s.retirement.sender; sender != nil {
+func (h *handovers) endRetirement(ctx actor.Context) {
+	if sender := h.retirement.sender; sender != nil {
 		ctx.Send(sender, &Retire{})
 	}
-	s.retirement = nil
-	if s.leads() { // the transfer has failed
-		s.env.After(transferPause, ctx.Self(), &retireAgain{})
+	h.retirement = nil
+	if h.tenure.leads() { // the transfer has failed
+		h.env.After(transferPause, ctx.Self(), &retireAgain{})
 	}
 }
 
-func (s *server) onRelease(ctx actor.Context, m *Release) {
-	s.release = &release{sender: ctx.Sender()}
+func (h *handovers) onRelease(ctx actor.Context, m *Release) {
+	h.release = &release{sender: ctx.Sender()}
 	if m.Resized {
-		s.resized = true
-		s.release.until = s.env.Boot() + successorPatience
-		s.leavePartition(ctx)
+		h.tenure.resized = true
+		h.release.until = h.env.Boot() + successorPatience
+		h.leavePartition(ctx)
 	}
 }
 
-func (s *server) continueRelease(ctx actor.Context) {
-	switch r := s.release; {
+func (h *handovers) continueRelease(ctx actor.Context) {
+	switch r := h.release; {
 	case r == nil:
-	case s.env.Boot() < r.until:
-		s.departureAlarm.Set(ctx, r.until, &departureDue{})
-	case !s.isDeparting():
+	case h.env.Boot() < r.until:
+		h.departureAlarm.Set(ctx, r.until, &departureDue{})
+	case !h.isDeparting():
 		ctx.Send(r.sender, &Release{})
-		s.release = nil
+		h.release = nil
 	}
 }

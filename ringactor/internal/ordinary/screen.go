@@ -15,33 +15,33 @@ import (
 const setAsidePause = time.Minute
 
 // admitSingleton asks the node's crash guard whether the singleton may start now. If not, it schedules another try.
-func (s *server) admitSingleton(ctx actor.Context, k *key) bool {
-	if s.host.perPartition {
+func (ks *keyTable) admitSingleton(ctx actor.Context, k *key) bool {
+	if ks.host.perPartition {
 		// Only its start and its messages are screened. A process that is killed takes many such actors with it, and
 		// trying each of them as a suspect would delay the others.
-		return !s.crashes.Paused()
+		return !ks.crashes.Paused()
 	}
 	var verdict crashes.Verdict
-	s.singletonRun.Close()
-	s.singletonRun, verdict = s.crashes.Begin(crashes.Piece{Sort: crashes.Attempt, Kind: s.id.Kind, Type: "the singleton"})
+	ks.singletonRun.Close()
+	ks.singletonRun, verdict = ks.crashes.Begin(crashes.Piece{Sort: crashes.Attempt, Kind: ks.id.Kind, Type: "the singleton"})
 	switch verdict {
 	case crashes.Wait:
-		s.getToken(ctx, crashes.AskAgain)
+		ks.tenure.getToken(ctx, crashes.AskAgain)
 	case crashes.Suspected:
-		s.dropWaiting(k, "the singleton was set aside, because processes keep dying while it runs")
-		s.getToken(ctx, setAsidePause)
+		ks.dropWaiting(k, "the singleton was set aside, because processes keep dying while it runs")
+		ks.tenure.getToken(ctx, setAsidePause)
 	}
 	return verdict == crashes.Proceed
 }
 
 // admitStart asks the node's crash guard whether a key's actor may start, because it may load a state
 // that crashes the process.
-func (s *server) admitStart(a *activation) error {
-	if s.host.singleton && !s.host.perPartition || !s.crashes.ScreensTurns() {
+func (ks *keyTable) admitStart(a *activation) error {
+	if ks.host.singleton && !ks.host.perPartition || !ks.crashes.ScreensTurns() {
 		return nil
 	}
 	var verdict crashes.Verdict
-	a.run, verdict = s.crashes.Begin(crashes.Piece{Sort: crashes.Turn, Kind: s.id.Kind, Key: a.identity.screenedKey(), Type: "the start of an actor"})
+	a.run, verdict = ks.crashes.Begin(crashes.Piece{Sort: crashes.Turn, Kind: ks.id.Kind, Key: a.identity.screenedKey(), Type: "the start of an actor"})
 	if verdict != crashes.Proceed {
 		return errors.New("processes have died while it started")
 	}

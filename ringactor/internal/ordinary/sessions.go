@@ -24,6 +24,23 @@ const (
 	repliesBytes = 512 << 10
 )
 
+// sessions takes the routers' requests in the order of their streams, and sends the replies. The package comment has
+// the protocol.
+type sessions struct {
+	*site
+	tenure *tenure
+	// deliver puts a message into its key's mailbox, or returns why it can't.
+	deliver func(ctx actor.Context, m *message, now time.Duration) *partition.Failed
+
+	byNode   map[uint64]*session   // they survive a restart of the server
+	searches map[uint64]*actor.PID // routers that look for the leader, by node id
+	replying []*session            // the sessions with replies to send
+	ackAlarm actors.Alarm
+}
+
+// ackDue is the timer after which all requests are acknowledged.
+type ackDue struct{}
+
 // session is what a server knows of the router of one process.
 type session struct {
 	incarnation      uint64
@@ -44,7 +61,7 @@ var endOfStream = &partition.Failed{Code: partition.CodeNoLeader}
 
 // receive delivers a router's requests if they are the next in its stream and this server is serving. Otherwise it
 // closes the stream, or ignores outdated requests.
-func (s *server) receive(ctx actor.Context, node uint64, m *protocol.Requests) {
+func (s *sessions) receive(ctx actor.Context, node uint64, m *protocol.Requests) {
 	if ctx.Sender() == nil {
 		return // another server has probed this process
 	}
@@ -52,10 +69,10 @@ func (s *server) receive(ctx actor.Context, node uint64, m *protocol.Requests) {
 		s.answerProbe(ctx, node, m)
 		return
 	}
-	r := s.sessions[node]
+	r := s.byNode[node]
 	if r == nil || r.incarnation < m.GetIncarnation() {
 		r = &session{incarnation: m.GetIncarnation()}
-		s.sessions[node] = r
+		s.byNode[node] = r
 	}
 	if r.incarnation > m.GetIncarnation() || m.GetStream() < r.stream {
 		return // an earlier process of the node, or requests that were sent again
@@ -64,17 +81,17 @@ func (s *server) receive(ctx actor.Context, node uint64, m *protocol.Requests) {
 		r.stream, r.position, r.open, r.confirmed = m.GetStream(), 0, true, 0
 	}
 	r.pid = ctx.Sender()
-	if !s.serving || m.GetTerm() != s.term || !r.open || m.GetPosition() != r.position+1 {
+	if !s.tenure.serving || m.GetTerm() != s.tenure.term || !r.open || m.GetPosition() != r.position+1 {
 		s.closeStream(r, m.GetRequests()[0].GetNumber(), m.GetTerm())
 		return
 	}
 	r.position++
-	r.term = s.term
+	r.term = s.tenure.term
 	r.clock.Set(m, s.env.Boot())
 	s.take(ctx, r, m.GetRequests())
 }
 
-func (s *server) take(ctx actor.Context, r *session, requests []*protocol.Request) {
+func (s *sessions) take(ctx actor.Context, r *session, requests []*protocol.Request) {
 	traces := maps.Collect(actors.TracesOf(ctx.MessageHeader()))
 	now, urgent := s.env.Boot(), len(requests) >= ackAfter
 	takeOne := func(m *message, ageUs uint32) {
@@ -84,7 +101,7 @@ func (s *server) take(ctx actor.Context, r *session, requests []*protocol.Reques
 		r.taken = m.number
 		if m.deadline == 0 {
 			urgent = true
-			m.exempt = now-time.Duration(ageUs)*time.Microsecond < s.since // it has waited for this leader
+			m.exempt = now-time.Duration(ageUs)*time.Microsecond < s.tenure.since // it has waited for this leader
 		}
 		if failure := s.deliver(ctx, m, now); failure != nil {
 			s.reply(m, failure)
@@ -103,7 +120,7 @@ func (s *server) take(ctx actor.Context, r *session, requests []*protocol.Reques
 		})
 		if err != nil { // going on would confirm the sends that can't be read
 			s.warn("a router's requests are refused", zap.Error(err))
-			s.closeStream(r, r.taken+1, s.term)
+			s.closeStream(r, r.taken+1, s.tenure.term)
 			return
 		}
 	}
@@ -116,36 +133,38 @@ func (s *server) take(ctx actor.Context, r *session, requests []*protocol.Reques
 
 // answerProbe tells a router which node leads. A leader that has no fencing token yet names nobody, and tells the
 // router once it has one.
-func (s *server) answerProbe(ctx actor.Context, node uint64, m *protocol.Requests) {
+func (s *sessions) answerProbe(ctx actor.Context, node uint64, m *protocol.Requests) {
 	s.redirect(ctx, ctx.Sender())
-	if s.serving || m.GetTerm() != 0 {
+	if s.tenure.serving || m.GetTerm() != 0 {
 		return
 	}
 	s.searches[node] = actor.NewPID(ctx.Sender().GetAddress(), actors.NameRouter)
-	if s.leader != nil && !s.leads() && s.leader.GetNodeId() != node {
+	if s.tenure.leader != nil && !s.tenure.leads() && s.tenure.leader.GetNodeId() != node {
 		// If the leader's process has exited, the remote notices it at this packet.
-		actors.Send(actors.Default, ctx, actor.NewPID(s.leader.GetAddress(), ctx.Self().GetId()), &protocol.Requests{})
+		actors.Send(actors.Default, ctx, actor.NewPID(s.tenure.leader.GetAddress(), ctx.Self().GetId()), &protocol.Requests{})
 	}
 }
 
-func (s *server) answerSearches(ctx actor.Context) {
+func (s *sessions) answerSearches(ctx actor.Context) {
 	for _, node := range slices.Sorted(maps.Keys(s.searches)) {
 		s.redirect(ctx, s.searches[node])
 	}
-	clear(s.searches)
+	s.forgetSearches()
 }
 
-func (s *server) redirect(ctx actor.Context, to *actor.PID) {
-	m := &protocol.Redirect{Group: s.name, Term: s.term}
-	if s.serving || !s.leads() {
-		m.Leader = s.leader
+func (s *sessions) forgetSearches() { clear(s.searches) }
+
+func (s *sessions) redirect(ctx actor.Context, to *actor.PID) {
+	m := &protocol.Redirect{Group: s.name, Term: s.tenure.term}
+	if s.tenure.serving || !s.tenure.leads() {
+		m.Leader = s.tenure.leader
 	}
 	actors.Send(actors.Default, ctx, to, m)
 }
 
-func (s *server) closeStreams() {
-	for _, node := range slices.Sorted(maps.Keys(s.sessions)) {
-		if r := s.sessions[node]; r.open {
+func (s *sessions) closeStreams() {
+	for _, node := range slices.Sorted(maps.Keys(s.byNode)) {
+		if r := s.byNode[node]; r.open {
 			s.closeStream(r, r.taken+1, r.term)
 		}
 	}
@@ -154,7 +173,7 @@ func (s *server) closeStreams() {
 // closeStream tells a router that no request of its stream with the number from or higher will be delivered. Only one
 // process leads in a term. So if this one has served the router in the stream's term, it knows all that was delivered.
 // Otherwise an earlier process may have got the missing messages.
-func (s *server) closeStream(r *session, from, term uint64) {
+func (s *sessions) closeStream(r *session, from, term uint64) {
 	r.open = false
 	s.acknowledge(r)
 	end := &protocol.Reply{Number: from, Failed: endOfStream}
@@ -164,22 +183,23 @@ func (s *server) closeStream(r *session, from, term uint64) {
 	s.queueReply(r, end)
 }
 
-// tellRouters queues a reply for each router that this server has taken requests from in its last term.
-func (s *server) tellRouters(reply *protocol.Reply) {
-	for _, node := range slices.Sorted(maps.Keys(s.sessions)) {
-		if r := s.sessions[node]; r.term != 0 && r.term == s.departure.term {
+// tellRouters queues a reply for each router that this server has taken requests from in a term.
+func (s *sessions) tellRouters(term uint64, reply *protocol.Reply) {
+	for _, node := range slices.Sorted(maps.Keys(s.byNode)) {
+		if r := s.byNode[node]; r.term != 0 && r.term == term {
 			s.queueReply(r, reply)
 		}
 	}
 }
 
-func (s *server) acknowledgeAll() {
-	for _, node := range slices.Sorted(maps.Keys(s.sessions)) {
-		s.acknowledge(s.sessions[node])
+func (s *sessions) acknowledgeAll() {
+	s.ackAlarm.Stop()
+	for _, node := range slices.Sorted(maps.Keys(s.byNode)) {
+		s.acknowledge(s.byNode[node])
 	}
 }
 
-func (s *server) acknowledge(r *session) {
+func (s *sessions) acknowledge(r *session) {
 	if r.confirmed < r.taken {
 		r.confirmed = r.taken
 		s.queueReply(r, &protocol.Reply{Number: r.taken})
@@ -187,24 +207,24 @@ func (s *server) acknowledge(r *session) {
 }
 
 // reply answers a message with a failure.
-func (s *server) reply(m *message, failure *partition.Failed) {
+func (s *sessions) reply(m *message, failure *partition.Failed) {
 	s.answer(m, &protocol.Reply{Failed: failure})
 }
 
-func (s *server) answer(m *message, reply *protocol.Reply) {
+func (s *sessions) answer(m *message, reply *protocol.Reply) {
 	reply.Number = m.number
 	m.session.confirmed = max(m.session.confirmed, m.number)
 	s.queueReply(m.session, reply)
 }
 
-func (s *server) queueReply(r *session, reply *protocol.Reply) {
+func (s *sessions) queueReply(r *session, reply *protocol.Reply) {
 	if r.replies = append(r.replies, reply); len(r.replies) == 1 {
 		s.replying = append(s.replying, r)
 	}
 }
 
 // sendReplies sends the replies of this turn, in messages that fit a frame of the remote.
-func (s *server) sendReplies(ctx actor.Context) {
+func (s *sessions) sendReplies(ctx actor.Context) {
 	for _, r := range s.replying {
 		first, size := 0, 0
 		for i, reply := range r.replies {

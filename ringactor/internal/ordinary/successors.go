@@ -28,53 +28,53 @@ type successor struct {
 }
 
 // onInherit answers a successor.
-func (s *server) onInherit(ctx actor.Context, m *protocol.Inherit) {
+func (h *handovers) onInherit(ctx actor.Context, m *protocol.Inherit) {
 	if ctx.Sender() == nil || m.GetPartition() >= min(m.GetPartitions(), metadata.MaxKindPartitions) {
 		return
 	}
 	answer := &protocol.Inherited{Done: true}
 	switch {
-	case m.GetToken() <= s.token, m.GetToken() < s.askedWith[m.GetPartition()]:
+	case m.GetToken() <= h.tenure.token, m.GetToken() < h.askedWith[m.GetPartition()]:
 		// The asking server was deposed. If it started actors, they would handle newer messages before the older ones.
 		answer = &protocol.Inherited{AllBusy: true}
-	case s.inheritance != nil:
+	case h.inheritance != nil:
 		answer = &protocol.Inherited{AllBusy: true}
 	default:
-		if m.GetToken() > s.askedWith[m.GetPartition()] {
-			s.askedWith[m.GetPartition()] = m.GetToken()
-			s.dropIfOvertaken(m)
-			s.onNewSuccessor(ctx)
+		if m.GetToken() > h.askedWith[m.GetPartition()] {
+			h.askedWith[m.GetPartition()] = m.GetToken()
+			h.dropIfOvertaken(m)
+			h.onNewSuccessor(ctx)
 		}
-		if s.departure != nil {
-			answer = s.nextPage(s.departure, m)
+		if h.departure != nil {
+			answer = h.nextPage(h.departure, m)
 		}
 	}
 	actors.Send(actors.Default, ctx, ctx.Sender(), answer)
 }
 
-// dropIfOvertaken keeps the messages from a successor that may have found a late note: see [server.announce]. The
+// dropIfOvertaken keeps the messages from a successor that may have found a late note: see [handovers.announce]. The
 // successors of a resize need no note, because each leader of a resizable kind records itself before it starts actors.
-func (s *server) dropIfOvertaken(m *protocol.Inherit) {
-	d := s.departure
-	isResize := s.host.isResizable() && m.GetPartitions() != s.partitions
+func (h *handovers) dropIfOvertaken(m *protocol.Inherit) {
+	d := h.departure
+	isResize := h.host.isResizable() && m.GetPartitions() != h.tenure.partitions
 	if d != nil && (d.announcement == announcing || d.announcement == announceFailed) && !isResize {
-		s.dropAll("another node may have led the partition meanwhile")
+		h.keys.dropAll("another node may have led the partition meanwhile")
 	}
 }
 
 // onNewSuccessor ends the service, because this node may not have heard of the election or the resize yet. A token that
 // is on its way may be lower than the successor's, so it is given up too. But the question may also be a late one, of a
 // leader that this node has replaced since. So it asks for another token, which it gets only if it really leads.
-func (s *server) onNewSuccessor(ctx actor.Context) {
-	wantsToken := s.attempt != nil
-	s.leavePartition(ctx)
-	if wantsToken && s.leads() {
-		s.getToken(ctx, 0)
+func (h *handovers) onNewSuccessor(ctx actor.Context) {
+	wantsToken := h.tenure.attempt != nil
+	h.leavePartition(ctx)
+	if wantsToken && h.tenure.leads() {
+		h.tenure.getToken(ctx, 0)
 	}
 }
 
-func (s *server) nextPage(d *departure, m *protocol.Inherit) *protocol.Inherited {
-	d.heard = s.env.Boot()
+func (h *handovers) nextPage(d *departure, m *protocol.Inherit) *protocol.Inherited {
+	d.heard = h.env.Boot()
 	d.expected = max(int(m.GetSuccessors()), 1)
 	to := d.successors[m.GetPartition()]
 	switch {
@@ -82,7 +82,7 @@ func (s *server) nextPage(d *departure, m *protocol.Inherit) *protocol.Inherited
 		to = &successor{token: m.GetToken()}
 		d.successors[m.GetPartition()] = to
 	case to.token < m.GetToken():
-		s.dropPage(to)
+		h.dropPage(to)
 		to.token, to.sent = m.GetToken(), 0
 	}
 	if to.unconfirmed != nil && m.GetReceived() < to.sent {
@@ -92,7 +92,7 @@ func (s *server) nextPage(d *departure, m *protocol.Inherit) *protocol.Inherited
 		return &protocol.Inherited{AllBusy: true}
 	}
 	to.unconfirmed = nil
-	page := s.takePage(m)
+	page := h.takePage(m)
 	switch {
 	case len(page.Messages) > 0:
 		to.sent++
@@ -108,17 +108,17 @@ func (s *server) nextPage(d *departure, m *protocol.Inherit) *protocol.Inherited
 }
 
 // takePage removes the next messages for a successor from the mailboxes from which no actor takes messages any more.
-func (s *server) takePage(to *protocol.Inherit) *protocol.Inherited {
-	page, now := &protocol.Inherited{}, s.env.Boot()
+func (h *handovers) takePage(to *protocol.Inherit) *protocol.Inherited {
+	page, now := &protocol.Inherited{}, h.env.Boot()
 	room, keyBytes := pageBytes, 0
-	for _, k := range s.allKeys() {
-		if !s.host.singleton && keymap.PartitionOf(k.name, to.GetPartitions()) != to.GetPartition() {
+	for _, k := range h.keys.all() {
+		if !h.host.singleton && keymap.PartitionOf(k.name, to.GetPartitions()) != to.GetPartition() {
 			continue
 		}
 		hasMore := false
 		if k.activation == nil || k.activation.halted.Load() {
 			for _, m := range k.mailbox.removeIf(func(m *message) bool {
-				if !s.goesTo(m, to) {
+				if !h.goesTo(m, to) {
 					return false
 				}
 				if hasMore = hasMore || room <= 0; !hasMore {
@@ -126,11 +126,11 @@ func (s *server) takePage(to *protocol.Inherit) *protocol.Inherited {
 				}
 				return !hasMore
 			}) {
-				s.addToPage(page, m, to, now)
+				h.addToPage(page, m, to, now)
 			}
 		}
 		if waiting, _ := k.mailbox.size(); waiting == 0 && k.activation == nil {
-			s.forget(k)
+			h.keys.forget(k)
 		}
 		if k.activation != nil || hasMore {
 			page.BusyKeys = append(page.BusyKeys, k.name)
@@ -144,17 +144,17 @@ func (s *server) takePage(to *protocol.Inherit) *protocol.Inherited {
 }
 
 // goesTo reports whether a successor is the one for a message. One for a partition that no longer exists goes to any.
-func (s *server) goesTo(m *message, to *protocol.Inherit) bool {
-	if !s.host.perPartition {
+func (h *handovers) goesTo(m *message, to *protocol.Inherit) bool {
+	if !h.host.perPartition {
 		return true
 	}
 	index := keymap.PartitionOrNumberOf(m.name, to.GetPartitions())
 	return index == to.GetPartition() || index >= to.GetPartitions()
 }
 
-func (s *server) addToPage(page *protocol.Inherited, m *message, to *protocol.Inherit, now time.Duration) {
-	if s.host.perPartition && keymap.PartitionOrNumberOf(m.name, to.GetPartitions()) >= to.GetPartitions() {
-		s.drop(m, failed(partition.CodeInvalid, "kind %q was resized, and has no partition for the key", s.id.Kind))
+func (h *handovers) addToPage(page *protocol.Inherited, m *message, to *protocol.Inherit, now time.Duration) {
+	if h.host.perPartition && keymap.PartitionOrNumberOf(m.name, to.GetPartitions()) >= to.GetPartitions() {
+		h.keys.drop(m, failed(partition.CodeInvalid, "kind %q was resized, and has no partition for the key", h.id.Kind))
 		return
 	}
 	waiting := &protocol.WaitingMessage{
@@ -163,10 +163,10 @@ func (s *server) addToPage(page *protocol.Inherited, m *message, to *protocol.In
 	}
 	if m.deadline != 0 {
 		if m.deadline <= now {
-			s.drop(m, undelivered("it has expired while its partition moved"))
+			h.keys.drop(m, undelivered("it has expired while its partition moved"))
 			return
 		}
-		if !s.answers.withdraw(m) {
+		if !h.keys.answers.withdraw(m) {
 			return
 		}
 		m.key.requests--
@@ -179,20 +179,20 @@ func (s *server) addToPage(page *protocol.Inherited, m *message, to *protocol.In
 	page.Messages = append(page.Messages, waiting)
 }
 
-func (s *server) dropUnconfirmed() {
-	if d := s.departure; d != nil {
+func (h *handovers) dropUnconfirmed() {
+	if d := h.departure; d != nil {
 		for _, index := range slices.Sorted(maps.Keys(d.successors)) {
-			s.dropPage(d.successors[index])
+			h.dropPage(d.successors[index])
 		}
 	}
 }
 
 // dropPage reports the messages that a successor has not confirmed. The routers report the requests among them.
-func (s *server) dropPage(to *successor) {
+func (h *handovers) dropPage(to *successor) {
 	for _, m := range to.unconfirmed.GetMessages() {
 		if q := m.GetRequest(); q.GetTimeoutMs() == 0 {
 			why := unknown("the next leader of its partition has not confirmed it")
-			deadletters.PublishPacked(s.answers.system, s.id.Kind, q.GetKey(), q.GetMessage(), why)
+			deadletters.PublishPacked(h.keys.answers.system, h.id.Kind, q.GetKey(), q.GetMessage(), why)
 		}
 	}
 	to.unconfirmed = nil
