@@ -96,7 +96,7 @@ func (r *router) onWaiterTimer(ctx actor.Context, w *waiter) {
 
 // onLateReplies hands out the answers that have come with a notice. Like all answers, they count only if they
 // are from the node that the router asks.
-func (p *partitionRoute) onLateReplies(ctx actor.Context, node uint64, m *protocol.Replies) {
+func (p *durableRoute) onLateReplies(ctx actor.Context, node uint64, m *protocol.Replies) {
 	for _, reply := range m.GetLate() {
 		if node != p.leader.GetNodeId() || reply.GetNumber() >= uint64(len(m.GetReplied())) {
 			return

@@ -15,7 +15,7 @@ import (
 // accept answers from either of them. After a resize it must also send newer requests to other partitions.
 
 // followHandover keeps the requests that a node has confirmed open until their deadlines, whatever becomes of that node.
-func (p *partitionRoute) followHandover(node uint64) {
+func (p *ordinaryRoute) followHandover(node uint64) {
 	for number, q := range p.delivered { //nolint:determinism // the order doesn't matter
 		if q.sentTo == node {
 			p.r.handedOver[number] = q
@@ -74,7 +74,7 @@ func (k *kindRoute) continueResize(ctx actor.Context) {
 		return
 	}
 	for _, to := range k.partitions { //nolint:determinism // the order doesn't matter
-		if p, ok := to.(*partitionRoute); ok && p.hasUnconfirmed() {
+		if p, ok := to.(*ordinaryRoute); ok && p.hasUnconfirmed() {
 			return
 		}
 	}

@@ -117,9 +117,9 @@ func (k *kindRoute) destination(q *request) (destination, *partition.Failed) {
 	case isMachine:
 		to = newMachineRoute(k, index)
 	default:
-		p := newPartitionRoute(k, index)
+		p := newActorRoute(k, index)
 		k.r.groups[p.group] = p
-		to = p
+		to = p.protocol
 	}
 	k.partitions[index] = to
 	return to, nil
@@ -276,7 +276,8 @@ func (k *kindRoute) dropRepaired(ctx actor.Context) {
 // dropRoute discards the route to a group, so that its timers find no requests.
 func (r *router) dropRoute(group string) {
 	if p := r.groups[group]; p != nil {
-		p.open, p.next, p.delivered = nil, 0, nil
+		p.open, p.next = nil, 0
+		p.protocol.onDropped()
 		delete(r.groups, group)
 	}
 }

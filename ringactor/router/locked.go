@@ -47,7 +47,7 @@ func isLockedOut(q *request, f *partition.Failed) bool {
 }
 
 // noteFollowers gives each open request the next one of its sender to the same key.
-func (p *partitionRoute) noteFollowers() {
+func (p *durableRoute) noteFollowers() {
 	next := map[line]*request{}
 	for _, q := range slices.Backward(p.open) {
 		q.follower, next[lineOf(q)] = cmp.Or(q.follower, next[lineOf(q)]), q
@@ -55,7 +55,7 @@ func (p *partitionRoute) noteFollowers() {
 }
 
 // onLockedOut takes the requests that have just got their lockedOut out of the stream.
-func (p *partitionRoute) onLockedOut(ctx actor.Context) {
+func (p *durableRoute) onLockedOut(ctx actor.Context) {
 	p.noteFollowers()
 	var refused []*request
 	for i, q := range p.open {

@@ -7,14 +7,22 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/ordinary"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
-// The partitions of ordinary actors remember nothing across a change of leader. So a request that a
-// leader may have received is never sent to another one. An actor may answer late or never, so a
-// request leaves the stream when the server has confirmed it. Package ordinary has the protocol.
+// ordinaryRoute is the route to a partition of ordinary actors.
+//
+// Such a partition remembers nothing across a change of leader. So a request that a leader may have received is never
+// sent to another one. An actor may answer late or never, so a request leaves the stream when the server has confirmed
+// it. Package ordinary has the protocol.
+type ordinaryRoute struct {
+	*partitionRoute
+	delivered map[uint64]*request // confirmed, and not answered yet; by number
+}
 
 const (
 	// confirmLeaderAfter is the time without a message of the leader after which it is asked before
@@ -28,15 +36,41 @@ const (
 
 // abandon is the timer after which the requests that were delivered before a stream fail.
 type abandon struct {
-	partition *partitionRoute
+	partition *ordinaryRoute
 	stream    uint64
 }
 
+func (p *ordinaryRoute) forget(ctx actor.Context, answered *request, now time.Duration) {
+	if answered.delivered {
+		delete(p.delivered, answered.number)
+	} else {
+		p.dequeue(ctx, answered, now)
+	}
+}
+
+func (p *ordinaryRoute) onDropped() { clear(p.delivered) }
+
+// nextBatch keeps the order of all requests, because the server skips a number that is below one that it has taken.
+func (p *ordinaryRoute) nextBatch(traced *actors.Traces, now time.Duration) (batch []*protocol.Request) {
+	p.fillBatch(now, func(q *request) {
+		if len(batch) > 0 && p.addSend(batch[len(batch)-1], q, now) {
+			return
+		}
+		sent := p.markSent(q, traced, now)
+		sent.Headers = q.headers
+		if q.sender == nil {
+			sent.TimeoutMs = 0
+		} else {
+			sent.DefaultTimeout = q.defaultTimeout
+		}
+		batch = append(batch, sent)
+	})
+	return batch
+}
+
 // addSend puts a small message without a sender into the send before it. It reports false if q needs its own request.
-func (p *partitionRoute) addSend(last *protocol.Request, q *request, now time.Duration) bool {
+func (p *ordinaryRoute) addSend(last *protocol.Request, q *request, now time.Duration) bool {
 	switch {
-	case !p.isOrdinary:
-		return false
 	case q.sender != nil, len(q.headers) > 0, q.trace != "", len(q.content.GetValue()) > protocol.MaxFurtherSend:
 		return false
 	case last.GetTimeoutMs() != 0, last.GetMessage().GetTypeUrl() != q.content.GetTypeUrl(), q.key == "":
@@ -47,9 +81,9 @@ func (p *partitionRoute) addSend(last *protocol.Request, q *request, now time.Du
 	return true
 }
 
-// confirmLeader asks the leader of an idle partition whether it still leads. Requests wait for
+// beforeSend asks the leader of an idle partition whether it still leads. Requests wait for
 // the answer.
-func (p *partitionRoute) confirmLeader(ctx actor.Context) {
+func (p *ordinaryRoute) beforeSend(ctx actor.Context) {
 	if p.leader == nil || p.next > 0 || p.search.rounds > 0 || p.r.env.Boot()-p.heard < confirmLeaderAfter {
 		return
 	}
@@ -61,9 +95,10 @@ func (p *partitionRoute) confirmLeader(ctx actor.Context) {
 	}
 }
 
-// checkHearsay asks a leader that another replica has named. It gets no request before it has
+// onHearsay asks a leader that another replica has named. It gets no request before it has
 // answered, because it may be gone, or may not run the kind.
-func (p *partitionRoute) checkHearsay(ctx actor.Context, by, leader uint64) {
+func (p *ordinaryRoute) onHearsay(ctx actor.Context, by, _ uint64, named *consensus.Peer) {
+	leader := named.GetNodeId()
 	if !p.r.hasReplica(leader, p.group) { // the search has asked all others
 		p.probe(ctx, leader)
 	}
@@ -71,19 +106,19 @@ func (p *partitionRoute) checkHearsay(ctx actor.Context, by, leader uint64) {
 }
 
 // hasUnconfirmed reports whether requests were sent that the server has neither confirmed nor refused.
-func (p *partitionRoute) hasUnconfirmed() bool {
+func (p *ordinaryRoute) hasUnconfirmed() bool {
 	return slices.ContainsFunc(p.open, func(q *request) bool { return q.ambiguous && !q.answered })
 }
 
-// awaitsEndOfStream reports whether it is too early for a new stream. After a planned move, the last replies of the old
+// mayConnect is false while the end of the last stream is awaited. After a planned move, the last replies of the old
 // leader may arrive later than the news of its successor. The next check asks again.
-func (p *partitionRoute) awaitsEndOfStream(term uint64) bool {
-	return p.kind.resize != nil ||
-		term != p.term && p.leader != nil && p.hasUnconfirmed() && p.silence() < endOfStreamWait
+func (p *ordinaryRoute) mayConnect(term uint64) bool {
+	awaitsEnd := term != p.term && p.leader != nil && p.hasUnconfirmed() && p.silence() < endOfStreamWait
+	return p.kind.resize == nil && !awaitsEnd
 }
 
 // leaveTerm fails the requests that the leader of the last term may have received.
-func (p *partitionRoute) leaveTerm(ctx actor.Context) {
+func (p *ordinaryRoute) leaveTerm(ctx actor.Context) {
 	for _, q := range slices.Clone(p.open) {
 		if q.ambiguous && !q.answered {
 			p.r.fail(ctx, q, p.String()+" has another leader")
@@ -95,7 +130,7 @@ func (p *partitionRoute) leaveTerm(ctx actor.Context) {
 }
 
 // failDelivered fails the delivered requests that no answer will come for.
-func (p *partitionRoute) failDelivered(ctx actor.Context, why string, lost func(*request) bool) {
+func (p *ordinaryRoute) failDelivered(ctx actor.Context, why string, lost func(*request) bool) {
 	for _, number := range slices.Sorted(maps.Keys(p.delivered)) {
 		if q := p.delivered[number]; lost(q) {
 			p.r.fail(ctx, q, why)
@@ -103,24 +138,24 @@ func (p *partitionRoute) failDelivered(ctx actor.Context, why string, lost func(
 	}
 }
 
-func (p *partitionRoute) onAbandon(ctx actor.Context, m *abandon) {
+func (p *ordinaryRoute) onAbandon(ctx actor.Context, m *abandon) {
 	p.failDelivered(ctx, "the node of the actor no longer leads "+p.String(), func(q *request) bool { return q.stream <= m.stream })
 }
 
-// onExited is called when the process of a node has ended.
-func (r *router) onExited(ctx actor.Context, node uint64) {
-	for _, group := range slices.Sorted(maps.Keys(r.groups)) {
-		if p := r.groups[group]; p.isOrdinary {
-			p.failDelivered(ctx, "the process of the actor has ended", func(q *request) bool { return q.sentTo == node })
-			if p.leader.GetNodeId() == node {
-				p.leader = nil
-			}
-		}
+func (p *ordinaryRoute) onExited(ctx actor.Context, node uint64) {
+	p.failDelivered(ctx, "the process of the actor has ended", func(q *request) bool { return q.sentTo == node })
+	if p.leader.GetNodeId() == node {
+		p.leader = nil
 	}
 }
 
-// onOrdinaryReplies accepts replies of any stream, because a request is delivered only once.
-func (p *partitionRoute) onOrdinaryReplies(ctx actor.Context, node uint64, m *protocol.Replies) {
+// takesRepliesThrough is also true for the relays of earlier streams, because the server doesn't send a reply again.
+func (p *ordinaryRoute) takesRepliesThrough(via uint64) bool {
+	return via == p.relay.via || slices.Contains(p.relay.used, via)
+}
+
+// onReplies accepts replies of any stream, because a request is delivered only once.
+func (p *ordinaryRoute) onReplies(ctx actor.Context, node uint64, m *protocol.Replies) {
 	if m.GetIncarnation() != p.r.cfg.Incarnation {
 		return
 	}
@@ -164,7 +199,7 @@ func (p *partitionRoute) onOrdinaryReplies(ctx actor.Context, node uint64, m *pr
 
 // failLostRefusals ends the messages whose replies were lost with a connection, if a refusal was among those. The next
 // confirmation would otherwise count them all as delivered.
-func (p *partitionRoute) failLostRefusals(ctx actor.Context, node, lastRefused uint64) {
+func (p *ordinaryRoute) failLostRefusals(ctx actor.Context, node, lastRefused uint64) {
 	if len(p.open) == 0 || p.open[0].number > lastRefused {
 		return
 	}
@@ -176,7 +211,7 @@ func (p *partitionRoute) failLostRefusals(ctx actor.Context, node, lastRefused u
 }
 
 // confirm takes the requests up to a number out of the stream.
-func (p *partitionRoute) confirm(ctx actor.Context, node, upTo uint64, now time.Duration) {
+func (p *ordinaryRoute) confirm(ctx actor.Context, node, upTo uint64, now time.Duration) {
 	for len(p.open) > 0 {
 		q := p.open[0]
 		if q.number > upTo || !q.ambiguous || q.sentTo != node {
@@ -196,7 +231,7 @@ func (p *partitionRoute) confirm(ctx actor.Context, node, upTo uint64, now time.
 
 // onStreamEnded looks for the leader, after a server has said that the present stream delivers no
 // request from a number on.
-func (p *partitionRoute) onStreamEnded(ctx actor.Context, from uint64, neverDelivered bool) {
+func (p *ordinaryRoute) onStreamEnded(ctx actor.Context, from uint64, neverDelivered bool) {
 	for _, q := range p.open {
 		if q.number >= from && (q.firstStream == p.stream || neverDelivered) {
 			q.ambiguous = false

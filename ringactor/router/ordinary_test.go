@@ -16,7 +16,11 @@ import (
 
 // batchOfSends returns how a mix of messages is grouped into requests, as in "1a+2b 3a".
 func batchOfSends(t *testing.T, isOrdinary bool) string {
-	p := &partitionRoute{r: &router{memory: &memory{}}, isOrdinary: isOrdinary, stream: 1}
+	p := &partitionRoute{r: &router{memory: &memory{}}, stream: 1}
+	p.protocol = &durableRoute{partitionRoute: p}
+	if isOrdinary {
+		p.protocol = &ordinaryRoute{partitionRoute: p}
+	}
 	add := func(key string, m proto.Message) *request {
 		q, failure := newMessage("meter", key, m)
 		if failure != nil {
@@ -39,7 +43,7 @@ func batchOfSends(t *testing.T, isOrdinary bool) string {
 	add("a", wrapperspb.Int64(1))
 
 	var text strings.Builder
-	for _, q := range p.nextBatch(&actors.Traces{}, time.Second) {
+	for _, q := range p.protocol.nextBatch(&actors.Traces{}, time.Second) {
 		fmt.Fprintf(&text, " %d%s", q.GetNumber(), q.GetKey())
 		err := q.EachSend(func(s protocol.FurtherSend) { fmt.Fprintf(&text, "+%d%s", s.Number, s.Key) })
 		if err != nil {

@@ -1,7 +1,6 @@
 package router
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -14,10 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/testhooks/lowered"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/watch"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/reports/overloadreport"
 )
 
 const (
@@ -31,12 +27,12 @@ const (
 	maxRedirects = 3
 )
 
-// partitionRoute sends the requests of one partition to its leader.
-//
-// They go in a stream of numbered messages. When the leader changes or a message was lost, all requests that are not answered are sent again in a new stream. Only answers of
-// the present stream count: one from an earlier stream may say that a request was refused, while the new stream makes it take effect. No answer gets lost by that, because the
-// partition remembers those of requests that took effect.
+// partitionRoute is what the routes to durable and to ordinary actors have in common. It finds the leader of one
+// partition, and sends it the requests in a stream of numbered messages. When the leader changes or a message was lost,
+// the open requests are sent again in a new stream.
 type partitionRoute struct {
+	protocol streamProtocol // the route that embeds this one
+
 	r     *router
 	kind  *kindRoute
 	index uint32
@@ -49,17 +45,11 @@ type partitionRoute struct {
 	inFlightBytes int
 	changed       bool // see router.changed
 	overtaken     bool // one before next was not sent, so another stream is needed
-	mixed         bool // the open requests may be of several classes
-	// deliveries are the open requests that needn't wait until the requests before them are sent.
-	deliveries []*request
 
 	stream, position uint64
 	resendAfter      time.Duration
 	roundTrip        time.Duration // to the leader's server, 0 until it is measured
 	redirects        int           // in a row, without an answer in between
-
-	isOrdinary bool
-	delivered  map[uint64]*request // to ordinary actors, and not answered yet; by number
 
 	search leaderSearch
 	relay  relayRoute
@@ -71,10 +61,36 @@ type partitionRoute struct {
 	moved  time.Duration // when it last answered the oldest request
 }
 
-func newPartitionRoute(k *kindRoute, index uint32) *partitionRoute {
+// streamProtocol is where a [durableRoute] and an [ordinaryRoute] differ. A durable partition remembers its answers, so
+// any leader may get a request again. An ordinary one doesn't, so a request goes to one leader only.
+type streamProtocol interface {
+	destination
+	// beforeSend may begin a search for the leader, for which the requests then wait.
+	beforeSend(actor.Context)
+	// nextBatch returns the requests of the next message, and adds their traces.
+	nextBatch(traced *actors.Traces, now time.Duration) []*protocol.Request
+	onReplies(ctx actor.Context, node uint64, m *protocol.Replies)
+	// takesRepliesThrough reports whether replies count that have come through a node's relay.
+	takesRepliesThrough(via uint64) bool
+
+	// onHearsay is called when a replica names another node as the leader of a later term.
+	onHearsay(ctx actor.Context, by, term uint64, leader *consensus.Peer)
+	// mayConnect reports whether a stream to the leader of a term may begin now.
+	mayConnect(term uint64) bool
+	// leaveTerm is called before the first stream of another term.
+	leaveTerm(actor.Context)
+	// onExited is called when the process of a node has ended, and onDropped when the route is discarded.
+	onExited(ctx actor.Context, node uint64)
+	onDropped()
+}
+
+// newActorRoute returns the route to a partition of durable or ordinary actors.
+func newActorRoute(k *kindRoute, index uint32) *partitionRoute {
 	p := &partitionRoute{r: k.r, kind: k, index: index, group: k.groupName(index), resendAfter: resendAfter.Min}
-	if p.isOrdinary = k.kind.GetType().IsOrdinary(); p.isOrdinary {
-		p.delivered = map[uint64]*request{}
+	if k.kind.GetType().IsOrdinary() {
+		p.protocol = &ordinaryRoute{partitionRoute: p, delivered: map[uint64]*request{}}
+	} else {
+		p.protocol = &durableRoute{partitionRoute: p}
 	}
 	return p
 }
@@ -92,11 +108,7 @@ func (p *partitionRoute) add(ctx actor.Context, q *request) {
 	for i > 0 && p.open[i-1].number > q.number { // it comes from the parent of a split
 		i--
 	}
-	p.mixed = len(p.open) > 0 && (p.mixed || q.class != p.open[0].class)
 	p.open, p.overtaken = slices.Insert(p.open, i, q), p.overtaken || i < p.next
-	if q.isDelivery() {
-		p.deliveries = append(p.deliveries, q)
-	}
 	p.r.scheduleSend(ctx, p)
 }
 
@@ -105,9 +117,7 @@ func (p *partitionRoute) send(ctx actor.Context) {
 	if len(p.open) == 0 || p.kind.resize != nil {
 		return
 	}
-	if p.isOrdinary {
-		p.confirmLeader(ctx)
-	}
+	p.protocol.beforeSend(ctx)
 	p.scheduleCheck(ctx)
 	switch {
 	case p.search.rounds > 0:
@@ -121,7 +131,7 @@ func (p *partitionRoute) send(ctx actor.Context) {
 	}
 	for now := p.r.env.Boot(); ; {
 		var traced actors.Traces
-		batch := p.nextBatch(&traced, now)
+		batch := p.protocol.nextBatch(&traced, now)
 		if len(batch) == 0 {
 			return
 		}
@@ -133,10 +143,9 @@ func (p *partitionRoute) send(ctx actor.Context) {
 	}
 }
 
-// nextBatch returns the requests of the next message, and adds their traces.
-func (p *partitionRoute) nextBatch(traced *actors.Traces, now time.Duration) []*protocol.Request {
-	var batch []*protocol.Request
-	bytes, maxBytes := 0, p.r.low.Int(lowered.RequestsBytes, maxBatchBytes)
+// fillBatch calls add for the next requests, as far as they fit into one message and into the window.
+func (p *partitionRoute) fillBatch(now time.Duration, add func(*request)) {
+	bytes, maxBytes := 0, p.batchBytes()
 	for ; p.next < len(p.open) && p.next < p.r.low.Int(lowered.RequestsInFlight, maxInFlight); p.next++ {
 		q := p.open[p.next]
 		if !p.isToBeSent(q, now) {
@@ -145,28 +154,12 @@ func (p *partitionRoute) nextBatch(traced *actors.Traces, now time.Duration) []*
 		if bytes > 0 && bytes+q.bytes > maxBytes || p.inFlightBytes > 0 && p.inFlightBytes+q.bytes > maxInFlightBytes {
 			break
 		}
-		if len(batch) == 0 || !p.addSend(batch[len(batch)-1], q, now) {
-			batch = append(batch, p.markSent(q, traced, now))
-		}
+		add(q)
 		bytes += q.bytes
 	}
-	if len(batch) > 0 {
-		return batch
-	}
-	for _, q := range p.deliveries { // the limits have held them back
-		if p.isToBeSent(q, now) {
-			return []*protocol.Request{p.markSent(q, traced, now)}
-		}
-	}
-	for _, q := range p.passing(now) {
-		if bytes > 0 && bytes+q.bytes > maxBytes {
-			break
-		}
-		batch = append(batch, p.markSent(q, traced, now))
-		bytes += q.bytes
-	}
-	return batch
 }
+
+func (p *partitionRoute) batchBytes() int { return p.r.low.Int(lowered.RequestsBytes, maxBatchBytes) }
 
 func (p *partitionRoute) isToBeSent(q *request, now time.Duration) bool {
 	return !q.answered && q.stream != p.stream && q.deadline >= now // after a pause of the process, the timer may come later
@@ -176,17 +169,10 @@ func (p *partitionRoute) isToBeSent(q *request, now time.Duration) bool {
 func (p *partitionRoute) markSent(q *request, traced *actors.Traces, now time.Duration) *protocol.Request {
 	left := q.deadline - now
 	timeoutMs := uint64(max(left-min(p.roundTrip, left/2), 0).Milliseconds()) + 1
-	if p.isOrdinary && q.sender == nil {
-		timeoutMs = 0
-	}
 	sent := &protocol.Request{
 		Number: q.number, Key: q.key, Message: q.content, Id: q.id, IdOnlyForChanges: q.idOnlyForChanges, TimeoutMs: timeoutMs, Modulus: q.modulus,
 		Baggage: q.trace.Baggage(), Principal: q.principal,
 		AgeUs: q.ageUs(now),
-	}
-	if p.isOrdinary {
-		sent.Headers = q.headers
-		sent.DefaultTimeout = q.defaultTimeout && q.sender != nil
 	}
 	traced.Add(q.number, q.trace)
 	p.noteSent(q, now)
@@ -211,11 +197,11 @@ func (p *partitionRoute) noteSent(q *request, now time.Duration) {
 
 // connect begins a stream to a leader with all requests that are not answered.
 func (p *partitionRoute) connect(ctx actor.Context, leader *consensus.Peer, term uint64) {
-	if p.isOrdinary && p.awaitsEndOfStream(term) {
+	if !p.protocol.mayConnect(term) {
 		return
 	}
-	if p.isOrdinary && term != p.term {
-		p.leaveTerm(ctx)
+	if term != p.term {
+		p.protocol.leaveTerm(ctx)
 	}
 	if leader.GetNodeId() != p.leader.GetNodeId() {
 		p.relay.via, p.roundTrip = 0, 0
@@ -236,66 +222,6 @@ func (p *partitionRoute) connect(ctx actor.Context, leader *consensus.Peer, term
 	p.search.rounds = 0
 	p.r.metrics.streams.Add(1)
 	p.send(ctx)
-}
-
-func (p *partitionRoute) onReplies(ctx actor.Context, node uint64, m *protocol.Replies) {
-	if p.isOrdinary {
-		p.onOrdinaryReplies(ctx, node, m)
-		return
-	}
-	if m.GetPublished() && p.r.hub != nil {
-		ctx.Send(p.r.hub, &watch.Published{Kind: p.kind.name, Partition: p.index})
-		return
-	}
-	if len(m.GetReplied()) > 0 {
-		p.onLateReplies(ctx, node, m)
-		p.r.onReplied(ctx, m.GetReplied())
-		return
-	}
-	if !p.isCurrent(node, m.GetStream()) || m.GetIncarnation() != p.r.cfg.Incarnation {
-		return
-	}
-	p.redirects = 0
-	p.onLeaderAlive(ctx)
-	p.noteEcho(m.GetEchoUs(), p.heard)
-	locked := false
-	for _, reply := range m.GetReplies() {
-		i, found := slices.BinarySearchFunc(p.open, reply.GetNumber(), func(q *request, n uint64) int { return cmp.Compare(q.number, n) })
-		if !found || p.open[i].answered || p.open[i].stream != p.stream {
-			continue
-		}
-		if isLockedOut(p.open[i], reply.GetFailed()) {
-			locked, p.open[i].lockedOut = true, reply.GetFailed()
-			continue
-		}
-		if i == 0 {
-			p.moved = p.heard
-		}
-		answer := answerOf(reply)
-		p.open[i].replied = reply.GetFailed().GetCode() != partition.CodeBusy
-		if d, ok := answer.(*protocol.Deferred); ok && !protocol.IsAwaitReply(p.open[i].content) {
-			p.r.awaitReply(ctx, p.open[i], p.group, d.GetToken())
-		}
-		if f := reply.GetFailed(); f.GetCode() == partition.CodeBusy {
-			answer = busyAnswer(f, p.open[i].firstStream != p.stream)
-		}
-		p.r.finishAt(ctx, p.open[i], answer, p.heard)
-	}
-	if locked {
-		p.onLockedOut(ctx)
-	}
-}
-
-// busyAnswer returns what a caller learns of a refusal as busy. A leader whose queue is full refuses a
-// request before it looks for the answer to an earlier attempt. The reasons below come from turns, which have looked.
-func busyAnswer(f *partition.Failed, wasResent bool) *partition.Failed {
-	switch reason := f.GetReason(); {
-	case reason == protocol.ReasonSettled:
-		return failed(partition.CodeBusy, "%s", f.GetMessage())
-	case !wasResent, reason == consensus.ReasonOverBudget, reason == messages.ReasonOutboxFull, overloadreport.Is(f):
-		return f
-	}
-	return failed(partition.CodeUnknownOutcome, "an attempt may have taken effect, check before retrying: %s", f.GetMessage())
 }
 
 // isCurrent reports whether a message is about the present stream, and from the node that it goes to.
@@ -332,17 +258,6 @@ func withFirstReply(reply *protocol.Reply) *partition.Failed {
 	refusal := proto.CloneOf(reply.GetFailed()) // the leader may keep the reply
 	refusal.FirstReply = reply.GetMessage()
 	return refusal
-}
-
-func (p *partitionRoute) forget(ctx actor.Context, answered *request, now time.Duration) {
-	if answered.isDelivery() {
-		p.deliveries = slices.DeleteFunc(p.deliveries, func(q *request) bool { return q == answered })
-	}
-	if answered.delivered {
-		delete(p.delivered, answered.number)
-	} else {
-		p.dequeue(ctx, answered, now)
-	}
 }
 
 // dequeue removes answered and delivered requests from the front of the queue.

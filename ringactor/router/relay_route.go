@@ -69,13 +69,10 @@ func (p *partitionRoute) onRelayedAnswer(ctx actor.Context, via uint64, m *relay
 		if slices.Contains(p.relay.asked, via) && redirect.GetLeader().GetNodeId() == m.GetFrom() {
 			p.onLeaderReached(ctx, via, redirect)
 		}
-	case p.isOrdinary && m.GetReplies() != nil && slices.Contains(p.relay.used, via):
-		p.onReplies(ctx, m.GetFrom(), m.GetReplies()) // the server doesn't send them again
-	case via != p.relay.via:
-	case redirect != nil:
+	case redirect != nil && via == p.relay.via:
 		p.onRedirect(ctx, m.GetFrom(), redirect)
-	case m.GetReplies() != nil:
-		p.onReplies(ctx, m.GetFrom(), m.GetReplies())
+	case m.GetReplies() != nil && p.protocol.takesRepliesThrough(via):
+		p.protocol.onReplies(ctx, m.GetFrom(), m.GetReplies())
 	}
 }
 
@@ -85,7 +82,7 @@ func (p *partitionRoute) onLeaderReached(ctx actor.Context, via uint64, m *proto
 	case p.leader != nil && via == p.relay.via && m.GetTerm() == p.term:
 		p.onLeaderAlive(ctx)
 		p.resendOverdue(ctx)
-	case p.isOrdinary && p.awaitsEndOfStream(m.GetTerm()):
+	case !p.protocol.mayConnect(m.GetTerm()):
 	case p.search.rounds > 0 && m.GetTerm() >= p.term:
 		p.leader = m.GetLeader()
 		if p.relay.via = via; !slices.Contains(p.relay.used, via) {

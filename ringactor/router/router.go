@@ -176,7 +176,9 @@ func (r *router) onPeerDown(ctx actor.Context, m *actors.PeerDown) {
 	}
 	r.leaderLost(ctx, m.Peer.NodeID)
 	if m.Exited {
-		r.onExited(ctx, m.Peer.NodeID)
+		for _, group := range slices.Sorted(maps.Keys(r.groups)) {
+			r.groups[group].protocol.onExited(ctx, m.Peer.NodeID)
+		}
 	}
 }
 
@@ -185,7 +187,7 @@ func (r *router) onAnswer(ctx actor.Context, node uint64, message any) {
 	switch m := message.(type) {
 	case *protocol.Replies:
 		if p := r.groups[m.GetGroup()]; p != nil {
-			p.onReplies(ctx, node, m)
+			p.protocol.onReplies(ctx, node, m)
 		} else {
 			r.onHandedOverReplies(ctx, node, m)
 		}

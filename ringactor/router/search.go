@@ -131,8 +131,8 @@ func (p *partitionRoute) onProbed(ctx actor.Context, node, term uint64, leader *
 	saysItself := leader.GetNodeId() == node
 	switch {
 	case leader == nil:
-	case p.isOrdinary && !saysItself && term > p.term:
-		p.checkHearsay(ctx, node, leader.GetNodeId())
+	case !saysItself && term > p.term:
+		p.protocol.onHearsay(ctx, node, term, leader)
 	case term > p.term, p.leader == nil && term == p.term && saysItself:
 		p.connect(ctx, leader, term)
 	case !saysItself && term == p.term:

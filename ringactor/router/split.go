@@ -12,7 +12,7 @@ import (
 // any later request: the child would otherwise be told that they are answered.
 func (k *kindRoute) followSplits(ctx actor.Context) {
 	for _, index := range slices.Sorted(maps.Keys(k.partitions)) {
-		from, ok := k.partitions[index].(*partitionRoute)
+		from, ok := k.partitions[index].(*durableRoute)
 		if !ok {
 			continue
 		}
@@ -25,7 +25,7 @@ func (k *kindRoute) followSplits(ctx actor.Context) {
 }
 
 // takeMoved removes and returns the requests whose keys belong to another partition.
-func (p *partitionRoute) takeMoved(ctx actor.Context) (moved []*request) {
+func (p *durableRoute) takeMoved(ctx actor.Context) (moved []*request) {
 	p.noteFollowers() // those that are answered are about to be forgotten
 	var kept []*request
 	next := 0
@@ -44,7 +44,7 @@ func (p *partitionRoute) takeMoved(ctx actor.Context) (moved []*request) {
 		}
 	}
 	p.open, p.next = kept, next
-	p.r.scheduleSend(ctx, p)
+	p.r.scheduleSend(ctx, p.partitionRoute)
 	return moved
 }
 

@@ -15,9 +15,9 @@ import (
 const maxWindows = 4
 
 // passing returns the requests that may be sent although the window is full. Each class has a window of its own, but
-// the requests to a key keep their order. Servers of ordinary actors need all requests in order, and confirm them at once.
-func (p *partitionRoute) passing(now time.Duration) (passing []*request) {
-	if !p.mixed || p.isOrdinary || p.next == len(p.open) {
+// the requests to a key keep their order.
+func (p *durableRoute) passing(now time.Duration) (passing []*request) {
+	if !p.mixed || p.next == len(p.open) {
 		return nil
 	}
 	window := Limit{p.r.low.Int(lowered.RequestsInFlight, maxInFlight), maxInFlightBytes}

@@ -9,7 +9,7 @@ import (
 )
 
 func TestOnlyOtherKeysOfOtherClassesPassAFullWindow(t *testing.T) {
-	p := &partitionRoute{r: &router{}, stream: 1, next: maxInFlight, mixed: true}
+	p := &durableRoute{partitionRoute: &partitionRoute{r: &router{}, stream: 1, next: maxInFlight}, mixed: true}
 	add := func(key string, timeout time.Duration) *request {
 		q := &request{key: key, class: loadshedding.ClassOf(timeout), deadline: timeout}
 		p.open = append(p.open, q)
