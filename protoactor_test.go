@@ -23,9 +23,11 @@ var newerProtoactor = []struct{ pattern, replacement string }{
 	{`\*Future\b`, "Future"},
 	{`future\.pid\b`, "future.PID()"},
 	{`ReenterAfter\(f Future,(.*)\{\n`, "ReenterAfter(public Future,$1{\nf := public.(*futureState)\n"},
+	{`RestartChildren\(pids `, "RestartChildren(reason any, pids "},
+	{`supervisor\.RestartChildren\(`, "supervisor.RestartChildren(nil, "},
 }
 
-// TestNewerProtoactor runs a program with a copy of protoactor-go that has these changes.
+// TestNewerProtoactor runs a program and the tests of ordinary actors with a copy of protoactor-go that has these changes.
 func TestNewerProtoactor(t *testing.T) {
 	await.Long(t)
 	const module = "github.com/asynkron/protoactor-go"
@@ -42,7 +44,7 @@ func TestNewerProtoactor(t *testing.T) {
 		cmd.Stderr = &stderr
 		out, err := cmd.Output()
 		if err != nil {
-			t.Fatalf("go %v: %v\n%s", args, err, &stderr)
+			t.Fatalf("go %v: %v\n%s%s", args, err, out, &stderr)
 		}
 		return strings.TrimSpace(string(out))
 	}
@@ -69,6 +71,7 @@ func TestNewerProtoactor(t *testing.T) {
 	if got, want := run("run", "-modfile", modfile, program), "<nil> <nil> <nil> <nil>"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
+	run("test", "-vet=off", "-modfile", modfile, "./ringactor/internal/ordinary")
 }
 
 // Compiling all packages with the copy would take minutes, so the others just must not name what has changed.
@@ -85,6 +88,9 @@ func TestNothingElseDependsOnTheVersionOfProtoactor(t *testing.T) {
 			source, err := os.ReadFile(path)
 			if bytes.Contains(source, []byte("*actor.Future")) || bytes.Contains(source, []byte(".NextId(")) {
 				t.Errorf("%s doesn't compile with newer versions of protoactor-go: use actors.NextID, and don't name the type of a future", path)
+			}
+			if bytes.Contains(source, []byte(".RestartChildren(")) {
+				t.Errorf("%s restarts nobody with newer versions of protoactor-go: use actors.Restart", path)
 			}
 			return err
 		})

@@ -62,7 +62,7 @@ type restarter struct {
 func (b *restarter) HandleFailure(as *actor.ActorSystem, supervisor actor.Supervisor, child *actor.PID, _ *actor.RestartStatistics, reason, message any) {
 	s, ok := From(as)
 	if !ok {
-		supervisor.RestartChildren(child)
+		Restart(as, child)
 		return
 	}
 	count := b.countFailure(child.Id, s.env.Boot())
@@ -76,6 +76,14 @@ func (b *restarter) HandleFailure(as *actor.ActorSystem, supervisor actor.Superv
 		return
 	}
 	s.env.After(b.delay(s.env, child.Id, count), child, &actor.Restart{})
+}
+
+// Restart restarts a local actor that has failed. Apps don't need it. It takes the place of Supervisor.RestartChildren,
+// whose first argument is the child in some versions of protoactor-go, and the reason in others.
+func Restart(as *actor.ActorSystem, child *actor.PID) {
+	if process, runs := as.ProcessRegistry.GetLocal(child.GetId()); runs {
+		process.SendSystemMessage(child, &actor.Restart{})
+	}
 }
 
 // failures returns the counter of failures. [WithMetrics] makes it, because Prometheus misses the first increase of a counter that appears with it.

@@ -101,13 +101,20 @@ type activation struct {
 	working     atomic.Int32  // how many functions of Await run
 	stopTimeout time.Duration
 
+	continuations atomic.Int32 // how many of ReenterAfter have yet to run
+	hasStash      atomic.Bool
+	stashSettled  atomic.Bool // the actor stops, and puts no further message back into the mailbox
+	refusesStash  atomic.Bool // the server has given up the mailbox, or the stash may be why the actor has failed
+
 	// Only the actor's own goroutine uses these fields.
-	self     *actor.PID
-	awaits   int // how many continuations of Await have yet to run
-	instance int // changes when those are no longer wanted
-	stopSent bool
-	context  *activationContext
-	toReplay int // how many stashed messages the actor has yet to get since its restart
+	self        *actor.PID
+	awaits      int // how many continuations of Await have yet to run
+	instance    int // changes when those are no longer wanted
+	stopSent    bool
+	context     *activationContext
+	origin      origin // of the message that the actor handles now
+	beginsAwait bool   // the present call of ReenterAfter is that of Await
+	toReplay    int    // how many stashed messages the actor has yet to get since its restart
 	// stopTimer runs from Stopping until the actor and its work have ended.
 	stopTimer actors.Timer
 
@@ -120,7 +127,9 @@ type activation struct {
 	startedAt  time.Duration
 	stopping   bool // further messages wait for the next actor
 	stopped    bool // the actor was told to stop at once
-	failed     bool // the actor was stopped because it has failed too often
+	haltedAt   time.Duration
+	idleSince  time.Duration // when its idle timeout has first ended since its last message, or 0
+	failed     bool          // the actor was stopped because it has failed too often
 	failures   int
 	failedAt   time.Duration
 	suspended  bool // it has failed, and waits for its restart
@@ -173,12 +182,13 @@ func (ks *keyTable) activate(ctx actor.Context, k *key) (err error) {
 	// no actor gets the answers of an earlier actor.
 	ks.started++
 	id := fmt.Sprintf("actors$%s/%d/%d", ks.id.Kind, ks.tenure.token, ks.started)
-	own := &activationContext{of: a}
+	own := &activationContext{of: a, ofRuntime: ks.host.settings.OfRuntime}
 	props = props.Clone(actors.Named(id), actor.WithContextDecorator(own.decorate), actor.WithOnInit(own.init), actors.Outermost(own.lifecycle))
 	if a.pid, err = ctx.SpawnNamed(props, id); err != nil {
 		return err
 	}
 	k.activation, ks.byActor[id] = a, k
+	k.hasStash = false
 	ks.metrics.started.Add(1)
 	waiting, _ := k.mailbox.size()
 	for range waiting {
@@ -207,6 +217,7 @@ func (a *activation) stop(system *actor.ActorSystem) {
 		return
 	}
 	a.stopping, a.stopped = true, true
+	a.haltedAt = a.env.Boot()
 	a.halted.Store(true)
 	if a.suspended {
 		system.Root.Stop(a.pid)
@@ -228,6 +239,11 @@ func (a *activation) take() any {
 		a.refuse(m, overloadreport.Refusal())
 		return nil
 	}
+	if m.deadline != 0 && m.hasExpired(a.env.Boot()) { // one slow message before it proves no overload
+		a.metrics.dropped.Add(1)
+		a.refuse(m, undelivered("its time has run out in the mailbox"))
+		return nil
+	}
 	if refusal := a.admit(m); refusal != nil {
 		a.metrics.dropped.Add(1)
 		a.refuse(m, refusal)
@@ -240,6 +256,7 @@ func (a *activation) take() any {
 		a.refuse(m, failed(partition.CodeInvalid, "the node of the actor can't decode the message: %.*s", maxTextBytes, err.Error()))
 		return nil
 	}
+	a.origin = origin{m, m.content, m.headers}
 	m.content = content{}
 	m.begun.Store(true)
 	envelope := &actor.MessageEnvelope{Message: decoded, Sender: m.sender}
@@ -263,13 +280,22 @@ type activationContext struct {
 	actor.Context
 	of      *activation
 	invoker actor.MessageInvoker
-	stash   []*actor.MessageEnvelope
+	stash   []stashed
+	// ofRuntime says that the continuations belong to no message of the app, so nothing waits for them.
+	ofRuntime bool
+
+	continuations    map[uint64]continuation
+	lastContinuation uint64
+	isPoisoned       bool // a PoisonPill waits for the continuations
 }
 
 func (c *activationContext) decorate(next actor.ContextDecoratorFunc) actor.ContextDecoratorFunc {
 	return func(ctx actor.Context) actor.Context {
 		c.Context = ctx
-		return next(c)
+		if c.ofRuntime {
+			return next(c)
+		}
+		return next(withContinuations(c, ctx.ReenterAfter))
 	}
 }
 
@@ -278,27 +304,6 @@ func (c *activationContext) init(ctx actor.Context) {
 	c.of.self = ctx.Self()
 	c.of.context = c
 	ctx.Set(c.of)
-}
-
-// Stash keeps the message until the next restart. Unlike protoactor's, it keeps senders and order.
-func (c *activationContext) Stash() {
-	envelope := &actor.MessageEnvelope{Message: c.Message(), Sender: c.Sender()}
-	if header := c.MessageHeader(); header != nil && header.Length() > 0 {
-		envelope.Header = header.ToMap()
-	}
-	c.stash = append(c.stash, envelope)
-}
-
-// dropStash ends the stashed messages of an actor that stops instead of restarting.
-func (c *activationContext) dropStash() {
-	why := unknown("the actor has stashed it, and was stopped")
-	for _, envelope := range c.stash {
-		if envelope.Sender == nil {
-			deadletters.Publish(c.ActorSystem(), c.of.identity.Kind, c.of.identity.screenedKey(), envelope.Message, why)
-		}
-		c.of.answers.fail(envelope.Sender, why)
-	}
-	c.stash = nil
 }
 
 // lifecycle follows the actor's start and end. It runs around the app's middleware, which may panic, too.
@@ -318,11 +323,19 @@ func (c *activationContext) lifecycle(next actor.ReceiverFunc) actor.ReceiverFun
 			c.of.ending.Store(true)
 			c.of.forgetAwaits()
 			c.of.limitStop(envelope.Message)
-			if _, isLast := envelope.Message.(*actor.Stopped); isLast {
+			switch envelope.Message.(type) {
+			case *actor.Stopping:
+				c.returnStash()
+			case *actor.Stopped:
 				defer c.dropStash()
+				defer c.dropContinuations()
 			}
 			defer c.logPanic() // after a panic here the actor would never stop, and its key would get no new actor
 			next(ctx, envelope)
+		case *actor.PoisonPill:
+			if !c.postponesPoison() {
+				c.handle(next, ctx, envelope)
+			}
 		default:
 			c.handle(next, ctx, envelope)
 		}
@@ -337,31 +350,29 @@ func (c *activationContext) onStarted() {
 	c.replayStash()
 }
 
-// replayStash passes on the messages that were stashed before the restart. It pauses while the actor awaits something.
-func (c *activationContext) replayStash() {
-	for c.of.toReplay > 0 && c.of.awaits == 0 {
-		c.of.toReplay--
-		stashed := c.stash[0]
-		c.stash = c.stash[1:]
-		c.invoker.InvokeUserMessage(stashed)
-	}
-}
-
-// handle passes a message to the actor. If the actor panics, the request fails with an unknown outcome, unless the
-// actor has stashed it.
+// handle passes a message to the actor.
 func (c *activationContext) handle(next actor.ReceiverFunc, ctx actor.ReceiverContext, envelope *actor.MessageEnvelope) {
 	stashed, returned := len(c.stash), false
 	defer func() {
 		c.of.run.Acquit()
 		c.of.run = nil
-		if !returned && len(c.stash) == stashed {
-			c.of.onPanic(envelope.Sender)
-		} else if !returned {
-			c.of.forgetAwaits()
-		}
+		c.endHandling(envelope.Sender, stashed, returned)
 	}()
 	next(ctx, envelope)
 	returned = true
+}
+
+// endHandling ends a turn at whose beginning so many messages were stashed. If the actor has panicked, the request
+// fails with an unknown outcome, unless the actor has stashed it.
+func (c *activationContext) endHandling(sender *actor.PID, stashed int, returned bool) {
+	c.of.origin = origin{}
+	if returned {
+		return
+	}
+	c.of.forgetAwaits()
+	if len(c.stash) == stashed {
+		c.of.answers.fail(sender, unknown("the actor panicked while it handled it"))
+	}
 }
 
 func (c *activationContext) logPanic() {

@@ -84,14 +84,20 @@ func (*returnAddress) SendSystemMessage(*actor.PID, any) {}
 // Stop does nothing.
 func (*returnAddress) Stop(*actor.PID) {}
 
-// fail answers the request of a sender with a failure. It ignores any other sender, also nil.
-func (a *returnAddress) fail(sender *actor.PID, failure *partition.Failed) {
-	if sender.GetId() == a.pid.Id && sender.GetAddress() == a.pid.Address {
-		a.complete(sender, &protocol.Reply{Failed: failure})
-	}
+// fail answers the request of a sender with a failure, and reports whether that was still open. It ignores any other
+// sender, also nil.
+func (a *returnAddress) fail(sender *actor.PID, failure *partition.Failed) bool {
+	isOwn := sender.GetId() == a.pid.Id && sender.GetAddress() == a.pid.Address
+	return isOwn && a.complete(sender, &protocol.Reply{Failed: failure})
 }
 
-func (a *returnAddress) complete(sender *actor.PID, reply *protocol.Reply) {
+func (a *returnAddress) isAnswered(m *message) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return m.reply != nil
+}
+
+func (a *returnAddress) complete(sender *actor.PID, reply *protocol.Reply) (wasOpen bool) {
 	a.mu.Lock()
 	m := a.open[sender.RequestId]
 	if m != nil {
@@ -104,6 +110,7 @@ func (a *returnAddress) complete(sender *actor.PID, reply *protocol.Reply) {
 	if first {
 		a.system.Root.Send(a.server, &answersReady{})
 	}
+	return m != nil
 }
 
 // withdraw forgets a request, and reports whether it had no answer.

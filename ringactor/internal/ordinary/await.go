@@ -29,11 +29,14 @@ func Await(ctx actor.Context, work func(context.Context) error, then func(error)
 	system, future, instance := ctx.ActorSystem(), actor.NewFuture(ctx.ActorSystem(), -1), a.instance
 	a.awaits++
 	a.signal(&actor.SuspendMailbox{})
+	from := a.origin
+	a.beginsAwait = true
 	ctx.ReenterAfter(future, func(res any, _ error) {
 		if result, ok := res.(*workResult); ok && instance == a.instance {
-			a.continueAfter(ctx, result.err, then)
+			a.continueAfter(ctx, from, result.err, then)
 		}
 	})
+	a.beginsAwait = false
 	a.startWork(ctx, 0, work, func(err error) { system.Root.Send(future.PID(), &workResult{err}) })
 	return true
 }
@@ -53,31 +56,18 @@ func (a *activation) startWork(ctx actor.Context, timeout time.Duration, work fu
 }
 
 // continueAfter runs in the actor's turn. If then panics, the mailbox stays suspended until the restart.
-func (a *activation) continueAfter(ctx actor.Context, err error, then func(error)) {
-	a.beginTurn()
-	defer a.endTurn()
-	sender, returned := ctx.Sender(), false
-	defer func() {
-		if !returned {
-			a.onPanic(sender)
+func (a *activation) continueAfter(ctx actor.Context, from origin, err error, then func(error)) {
+	a.context.continueWith(from, ctx.Sender(), func() {
+		if then != nil {
+			then(err)
 		}
-	}()
-	if then != nil {
-		then(err)
-	}
-	returned = true
+	})
 	a.awaits--
 	a.context.replayStash()
 	if a.awaits == 0 {
 		a.signal(&actor.ResumeMailbox{})
 		a.stopIfHalted()
 	}
-}
-
-// onPanic fails the request that the actor was handling, and forgets what it awaits.
-func (a *activation) onPanic(sender *actor.PID) {
-	a.forgetAwaits()
-	a.answers.fail(sender, unknown("the actor panicked while it handled it"))
 }
 
 func (a *activation) forgetAwaits() {

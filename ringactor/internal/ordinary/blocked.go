@@ -59,6 +59,7 @@ func (ks *keyTable) leaveBehind(ctx actor.Context, a *activation) {
 		return
 	}
 	a.leftBehind = true
+	a.refusesStash.Store(true)
 	a.stop(ctx.ActorSystem())
 	ctx.Stop(a.pid) // whatever it awaits
 	a.reason.Store(uint32(StopReplaced))
@@ -100,8 +101,7 @@ func (ks *keyTable) reviewBlocked(system *actor.ActorSystem) {
 	actors.ReportProblem(system, p)
 }
 
-// isBlocked reports whether the actor has had work at each call for long, and has begun no turn. No middleware sees the
-// continuations of ReenterAfter, so one that blocks shows only by the messages that wait.
+// isBlocked reports whether the actor has had work at each call for long, and has begun no turn.
 func (a *activation) isBlocked(now, stopTimeout time.Duration) bool {
 	turns, isEnding := a.turns.Load(), a.ending.Load()
 	waiting, _ := a.mailbox.size()

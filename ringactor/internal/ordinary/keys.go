@@ -65,17 +65,20 @@ type sweepDue struct{}
 // key is a server's record of one key, which exists while the key has an actor or waiting messages. A singleton's key
 // has the name "".
 type key struct {
-	name       string
-	mailbox    mailbox
-	activation *activation // nil while it has no actor
-	requests   int         // requests that have no answer yet
-	usedAt     time.Duration
-	place      *list.Element // in keyTable.byUse, nil once the key is forgotten
-	reruns     int           // how often a singleton has ended in quick succession
-	cantStart  atomic.Bool   // the last start of its actor has failed
-	nextStart  time.Duration // when the next start is tried
-	waitsFor   *inheritance  // the one that lists the key as waiting
-	fenced     uint64        // the token of an actor that was left behind; the next one needs a higher one
+	name        string
+	mailbox     mailbox
+	activation  *activation // nil while it has no actor
+	requests    int         // requests that have no answer yet
+	usedAt      time.Duration
+	place       *list.Element // in keyTable.byUse, nil once the key is forgotten
+	reruns      int           // how often a singleton has ended in quick succession
+	falseStarts int           // how many of its actors in a row have stopped themselves before their first message
+	pause       *startDue     // nil unless the next actor starts only at this timer
+	hasStash    bool          // its last actor has left a stash, which a further one in the same departure would only stash again
+	cantStart   atomic.Bool   // the last start of its actor has failed
+	nextStart   time.Duration // when the next start is tried
+	waitsFor    *inheritance  // the one that lists the key as waiting
+	fenced      uint64        // the token of an actor that was left behind; the next one needs a higher one
 }
 
 // nameOf returns the name of the record for the messages to a key.
@@ -177,6 +180,7 @@ func (ks *keyTable) deliver(ctx actor.Context, m *message, now time.Duration) *p
 	if a := k.activation; a == nil {
 		ks.settle(ctx, k)
 	} else if !a.stopping && !a.ended {
+		a.idleSince = 0
 		ctx.Send(a.pid, &a.next)
 	}
 	return nil
@@ -240,10 +244,12 @@ func (ks *keyTable) settle(ctx actor.Context, k *key) {
 		switch {
 		case ks.tenure.serving && needsToken:
 			return // onToken settles the key again
+		case ks.tenure.serving && k.pause != nil:
+			return
 		case waiting == 0 && (!ks.tenure.serving || !ks.host.singleton):
 			ks.forget(k)
 			return
-		case !ks.tenure.serving && (needsToken || !ks.moves.mayStartLate() || k.cantStart.Load()):
+		case !ks.tenure.serving && (needsToken || !ks.moves.mayStartLate() || k.cantStart.Load() || k.hasStash):
 			return // the departure decides what becomes of the messages
 		case ks.moves.awaitPredecessors(k):
 			return
@@ -276,6 +282,9 @@ func (ks *keyTable) settleAll(ctx actor.Context) {
 func (ks *keyTable) dropWaiting(k *key, why string) {
 	if k.cantStart.Load() {
 		why = ks.cantStartText()
+	}
+	if a := k.activation; a != nil {
+		a.refusesStash.Store(true)
 	}
 	for _, m := range k.mailbox.removeIf(func(*message) bool { return true }) {
 		ks.drop(m, undelivered(why))
@@ -353,9 +362,10 @@ func (ks *keyTable) sweep(ctx actor.Context) {
 			return
 		}
 		ks.use(k, now)
-		if waiting, _ := k.mailbox.size(); waiting == 0 && k.requests == 0 && k.activation != nil {
-			k.activation.reason.CompareAndSwap(uint32(StopNone), uint32(StopIdle))
-			k.activation.finish(ctx)
+		waiting, _ := k.mailbox.size()
+		if a := k.activation; waiting == 0 && k.requests == 0 && a != nil && !a.awaitsContinuations(now) {
+			a.reason.CompareAndSwap(uint32(StopNone), uint32(StopIdle))
+			a.finish(ctx)
 		}
 	}
 }

@@ -32,7 +32,7 @@ type message struct {
 	begun    atomic.Bool     // an actor has taken the request
 
 	defaultTimeout bool // the deadline may be extended
-	inherited      bool // it comes from a predecessor's mailbox
+	inherited      bool // it comes from a predecessor's mailbox or stash
 	exempt         bool // a move has held it up, so it doesn't count towards the limits of its mailbox
 }
 
@@ -61,6 +61,9 @@ func newMessage(r *session, q *protocol.Request, now time.Duration) *message {
 }
 
 func (m *message) bytes() int { return len(m.content.value) + m.headers.Bytes() + messageOverhead }
+
+// hasExpired reports whether it is a request whose caller no longer waits.
+func (m *message) hasExpired(now time.Duration) bool { return m.deadline != 0 && m.deadline <= now }
 
 // mailbox holds the messages of a key until an actor begins to handle them, so they outlive an actor
 // that stops. protoactor's mailbox only has an [actors.Deferred] for each. Safe for concurrent use.
@@ -117,6 +120,21 @@ func (b *mailbox) insertInherited(messages []*message) {
 	for _, m := range messages {
 		b.account(m, 1)
 	}
+}
+
+// putBack puts an actor's stash before all other messages, and reports true, unless the server refuses it. That is checked
+// under the lock, as in pop.
+func (b *mailbox) putBack(messages []*message, refused *atomic.Bool) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if refused.Load() {
+		return false
+	}
+	b.waiting = slices.Insert(b.waiting, 0, messages...)
+	for _, m := range messages {
+		b.account(m, 1)
+	}
+	return true
 }
 
 // pop removes the oldest message for an actor. It returns nil if there is none, or if the actor is halted. That is

@@ -162,6 +162,8 @@ func (s *server) Receive(ctx actor.Context) {
 		}
 	case *restartDue:
 		s.keys.onRestartDue(m)
+	case *startDue:
+		s.keys.onStartDue(ctx, m)
 	}
 	s.handovers.advance(ctx)
 }

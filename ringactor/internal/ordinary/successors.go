@@ -116,7 +116,7 @@ func (h *handovers) takePage(to *protocol.Inherit) *protocol.Inherited {
 			continue
 		}
 		hasMore := false
-		if k.activation == nil || k.activation.halted.Load() {
+		if k.activation == nil || k.activation.releaseMailbox(now) {
 			for _, m := range k.mailbox.removeIf(func(m *message) bool {
 				if !h.goesTo(m, to) {
 					return false

@@ -7,6 +7,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"go.uber.org/zap"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 )
 
@@ -15,19 +16,22 @@ const (
 	// failureWindow without a failure.
 	maxRestarts   = 10
 	failureWindow = time.Minute
+	// maxFalseStarts is how many actors of a key may stop themselves before their first message, one after the other,
+	// until the key's messages become dead letters.
+	maxFalseStarts = 10
 )
 
-// The pauses before an actor that has failed is restarted, and before a singleton that has ended runs again.
+// The pauses before an actor is restarted or started again, and before a singleton that has ended runs again.
 var (
 	restartPauses = backoff.Policy{Min: 10 * time.Millisecond, Max: 10 * time.Second}
 	rerunPauses   = backoff.Policy{Min: time.Second, Max: 16 * time.Second}
 )
 
 // restartDue is the timer after which a failed actor is restarted.
-type restartDue struct {
-	activation *activation
-	supervisor actor.Supervisor
-}
+type restartDue struct{ activation *activation }
+
+// startDue is the timer after which a key gets its next actor.
+type startDue struct{ key *key }
 
 func (ks *keyTable) onActorStopped(ctx actor.Context, who *actor.PID) {
 	k := ks.byActor[who.GetId()]
@@ -42,13 +46,17 @@ func (ks *keyTable) onActorStopped(ctx actor.Context, who *actor.PID) {
 	}
 	delete(ks.byActor, who.GetId())
 	k.activation = nil
+	k.hasStash = a.hasStash.Load()
+	if a.tookMessage.Load() {
+		k.falseStarts = 0
+	}
 	ks.singletonRun.Acquit()
 	switch {
 	case a.stopping && !a.failed:
 		ks.settle(ctx, k)
 		return
-	case !ks.host.singleton && !a.tookMessage.Load(): // the next actor would end in the same way
-		ks.dropWaiting(k, "it has stopped before its first message")
+	case !ks.host.singleton && !a.tookMessage.Load():
+		ks.onFalseStart(ctx, k, a)
 	case ks.env.Boot()-a.startedAt > failureWindow:
 		k.reruns = 0
 	}
@@ -56,6 +64,35 @@ func (ks *keyTable) onActorStopped(ctx actor.Context, who *actor.PID) {
 		ks.noteEndOfRun(ctx.ActorSystem(), a)
 	}
 	ks.onEnded(ctx, k)
+}
+
+// onFalseStart handles an actor by key that has ended before its first message, for example because it couldn't load
+// its state. Its messages wait for the next attempt.
+func (ks *keyTable) onFalseStart(ctx actor.Context, k *key, a *activation) {
+	if a.failures > maxRestarts { // its restarts were the attempts
+		ks.dropWaiting(k, "it has stopped before its first message")
+		return
+	}
+	k.falseStarts++
+	k.cantStart.Store(true)
+	ks.metrics.failures.Add(1)
+	ks.warn("an actor has stopped itself before its first message",
+		zap.String("key", k.name), zap.Int("attempts", k.falseStarts))
+	if k.falseStarts >= maxFalseStarts {
+		ks.dropWaiting(k, ks.cantStartText())
+		return
+	}
+	pause := restartPauses.At(k.falseStarts - 1)
+	k.pause = &startDue{k}
+	ks.env.After(pause, ctx.Self(), k.pause)
+	ks.startsIn(k, pause)
+}
+
+func (ks *keyTable) onStartDue(ctx actor.Context, m *startDue) {
+	if k := m.key; k.pause == m && k.place != nil {
+		k.pause = nil
+		ks.settle(ctx, k)
+	}
 }
 
 // onEnded handles an actor that has ended by itself. A singleton runs again after a pause, and any other actor if
@@ -94,6 +131,7 @@ func (ks *keyTable) onFailure(system *actor.ActorSystem, supervisor actor.Superv
 	}
 	if a.failures > maxRestarts {
 		a.failed, a.fault = true, text("it panicked %d times: %v", a.failures, reason)
+		a.refusesStash.Store(true)
 		a.stop(system)
 		return
 	}
@@ -102,13 +140,13 @@ func (ks *keyTable) onFailure(system *actor.ActorSystem, supervisor actor.Superv
 		return
 	}
 	pause := restartPauses.At(a.failures - 1)
-	ks.env.After(pause, ks.answers.server, &restartDue{a, supervisor})
+	ks.env.After(pause, ks.answers.server, &restartDue{a})
 	ks.startsIn(k, pause)
 }
 
 func (ks *keyTable) onRestartDue(m *restartDue) {
 	if a := m.activation; !a.stopped && ks.byActor[a.pid.GetId()] != nil {
 		a.suspended = false
-		m.supervisor.RestartChildren(a.pid)
+		actors.Restart(ks.answers.system, a.pid)
 	}
 }

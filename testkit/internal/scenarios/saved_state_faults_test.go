@@ -103,3 +103,38 @@ func TestScenarioDefaultFaultsFindBugsInTheRecipe(t *testing.T) {
 		})
 	}
 }
+
+// The pulses are sends, so only the saves in Stopping keep them.
+func TestScenarioRecipeLosesNoSendInADeployment(t *testing.T) {
+	const deviceCount, clients, burst = 30, 100, 30
+	s := testkit.AppScenario(func(*testkit.World) testkit.App {
+		kinds := []ringactor.Kind{gateways, devices.Kind}
+		return testkit.App{
+			Kinds: kinds, Next: kinds, Clients: clients,
+			Client: func(_ context.Context, c *testkit.Caller) error {
+				for range burst {
+					name := fmt.Sprint("device-", c.Rand.IntN(deviceCount))
+					c.System().Root.Send(gateways.PID(name), wrapperspb.String(name))
+				}
+				return nil
+			},
+			Check: func(ctx context.Context, c *testkit.Caller) error {
+				var sum int64
+				for i := range deviceCount {
+					name := fmt.Sprint("device-", i)
+					count, err := ringactor.Request[*wrapperspb.Int64Value](ctx, c, gateways, name, wrapperspb.String(name))
+					if err != nil {
+						return err
+					}
+					sum += count.GetValue() - 1
+				}
+				if sum != clients*burst {
+					return fmt.Errorf("pulses are lost: %d of %d are counted", sum, clients*burst)
+				}
+				return nil
+			},
+		}
+	})
+	s.Chaos = testkit.Plan{}
+	testkit.Run(t, s)
+}

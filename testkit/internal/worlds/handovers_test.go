@@ -22,7 +22,7 @@ import (
 
 // TestHandovers sends numbered messages to slow actors, while an operator restarts and adds nodes, moves partitions and
 // resizes the kind. In two seeds of three, faults hit in the middle of that. The messages differ in size, and some
-// are requests or have a header.
+// are requests or have a header. The actors finish some in a continuation, stash others, and sometimes fail to start.
 func TestHandovers(t *testing.T) {
 	testkit.Run(t, testkit.Scenario{Vary: varyHandovers, Parallel: true})
 }
@@ -61,11 +61,13 @@ type handovers struct {
 
 type handoverMessage struct {
 	handoverShape
-	sender   *node.Node
-	sentAt   time.Duration
-	handled  bool
-	answered bool
-	dead     error
+	sender     *node.Node
+	sentAt     time.Duration
+	handled    bool
+	wasStashed bool
+	finished   bool
+	answered   bool
+	dead       error
 }
 
 // handoverShape is what the messages of a burst have in common.
@@ -74,6 +76,7 @@ type handoverShape struct {
 	padding   int
 	tenant    string // the header, if it isn't empty
 	isRequest bool
+	continues bool // it is finished in a continuation of ReenterAfter
 }
 
 // handoverKey is a store that fences by key.
@@ -87,6 +90,7 @@ type handoverActor struct {
 	h         *handovers
 	token     uint64
 	stopped   bool
+	stashes   bool          // it has noticed its move, and leaves all further messages to its successor
 	stopsAt   time.Duration // when it got Stopping, or 0
 	inherited int           // the bytes that it has got from its predecessors' mailboxes
 	after     time.Duration // the latest stopsAt among those
@@ -118,6 +122,10 @@ func (a *handoverActor) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *actor.Started:
 		a.token = ringactor.IdentityOf(ctx).Token
+		if ringactor.IdentityOf(ctx).Key != "" && h.rand.IntN(4) == 0 {
+			h.Sometimes("an actor stops itself as it starts", true)
+			ringactor.Await(ctx, sleep(20*time.Millisecond), func(error) { ctx.Stop(ctx.Self()) })
+		}
 	case *actor.Stopping:
 		a.stopsAt = h.Now()
 		save := sleep(time.Duration(1+h.rand.IntN(2)*1500) * time.Millisecond)
@@ -131,13 +139,43 @@ func (a *handoverActor) Receive(ctx actor.Context) {
 		isWhole := tenantOf(ctx) == sent.tenant && m.GetValue() == sent.text(number)
 		h.Require("handovers: a message keeps its content and its headers", isWhole, "%d has %q", number, tenantOf(ctx))
 		h.Require("handovers: only a request has a sender", sent.isRequest == (ctx.Sender() != nil), "%d", number)
+		if !a.stashes && ringactor.StopReasonOf(ctx) == ringactor.StopMoving {
+			a.stashes = h.rand.IntN(50) == 0
+		}
+		if a.stashes {
+			sent.wasStashed = true
+			ctx.Stash()
+			ringactor.Await(ctx, sleep(40*time.Millisecond), nil)
+			return
+		}
+		h.Sometimes("a stashed message is inherited", sent.wasStashed)
 		a.handle(number)
-		ringactor.Await(ctx, sleep(40*time.Millisecond), func(error) {
-			if sent.isRequest {
-				ctx.Respond(sent.envelope(wrapperspb.Int64(number)))
-			}
-		})
+		ringactor.Await(ctx, sleep(40*time.Millisecond), func(error) { a.finish(ctx, number) })
 	}
+}
+
+func (a *handoverActor) finish(ctx actor.Context, number int64) {
+	h := a.h
+	m := h.messages[number]
+	finish := func(any, error) {
+		m.finished = true
+		h.Sometimes("a move waits for a continuation", m.continues && ringactor.StopReasonOf(ctx) == ringactor.StopMoving)
+		if m.isRequest {
+			ctx.Respond(m.envelope(wrapperspb.Int64(number)))
+		}
+	}
+	if !m.continues {
+		finish(nil, nil)
+		return
+	}
+	future := actor.NewFuture(ctx.ActorSystem(), -1)
+	actors.EnvOf(ctx).After(time.Duration(h.rand.IntN(1200))*time.Millisecond, future.PID(), wrapperspb.Bool(true))
+	ctx.ReenterAfter(future, finish)
+}
+
+// outlastsTheGrace reports whether an error is about a continuation that the actor has begun too late in a move.
+func (m *handoverMessage) outlastsTheGrace(why error) bool {
+	return m.continues && m.handled && !m.finished && strings.Contains(why.Error(), "continuation")
 }
 
 func (s handoverShape) text(number int64) string {
@@ -199,6 +237,7 @@ func (h *handovers) onEvent(event any) {
 	case *ringactor.DeadLetter:
 		number, isLate := numberOf(event.Message), isSenderStopping(event.Err)
 		isHarmless := h.faults != onlyPlanned || isLate && !errors.Is(event.Err, ringactor.ErrUnknownOutcome)
+		isHarmless = isHarmless || h.messages[number].outlastsTheGrace(event.Err)
 		h.Require("handovers: planned moves lose no message", isHarmless, "%d: %v", number, event.Err)
 		h.onDropped(number, event.Err)
 	case *actor.DeadLetterEvent:
@@ -221,7 +260,7 @@ func (c handoverCaller) SendUserMessage(pid *actor.PID, message any) {
 	m.answered = true
 	header, content, _ := actor.UnwrapEnvelope(message)
 	if failure, ok := content.(*ringactor.Failed); ok {
-		isHarmless := h.faults != onlyPlanned || isSenderStopping(failure.AsError())
+		isHarmless := h.faults != onlyPlanned || isSenderStopping(failure.AsError()) || m.outlastsTheGrace(failure.AsError())
 		h.Require("handovers: planned moves lose no message", isHarmless, "request %d: %v", number, failure)
 		h.onDropped(number, failure.AsError())
 		return
@@ -275,6 +314,7 @@ func (h *handovers) drawShape() handoverShape {
 		padding:   []int{0, 0, 600, 8 << 10}[h.rand.IntN(4)], // only small sends share a request of the router
 		tenant:    []string{"", "", "acme", "umbrella"}[h.rand.IntN(4)],
 		isRequest: h.rand.IntN(3) == 0,
+		continues: h.rand.IntN(4) == 0,
 	}
 }
 
@@ -315,7 +355,7 @@ func (h *handovers) setup(w *testkit.World) {
 			switch m := h.messages[number]; {
 			case m.isRequest && !m.answered && !h.stopped[m.sender]:
 				return fmt.Errorf("request %d, which was sent at %v, has no answer", number, m.sentAt)
-			case !m.isRequest && !m.handled && m.dead == nil:
+			case !m.isRequest && !m.finished && m.dead == nil:
 				return fmt.Errorf("%d, which was sent at %v, is neither", number, m.sentAt)
 			}
 		}
