@@ -29,6 +29,9 @@ type Config struct {
 	// Peers are the first voters of a new group, this replica included, in the same way on each of them. They are ignored if the log store or another initial voter
 	// knows the group. Without Peers, a replica with an empty log waits until a leader adds it.
 	Peers []Peer
+	// FirstLeader is the replica among Peers that should win the first election of a new group, or 0 for any. The others
+	// leave it an election timeout for that.
+	FirstLeader uint64
 
 	// ElectionTimeoutMin is the shortest time that a follower waits for its leader before it requests votes. Each wait is random, up to twice as long. Default
 	// 1 s. A leader whose process exits is replaced sooner.

@@ -182,6 +182,9 @@ func (f *failover) forgetSilentLeader(ctx actor.Context) {
 // planCampaign schedules this voter's campaigns. exited is the leader whose process has exited, or raft.None.
 func (f *failover) planCampaign(exited uint64) {
 	voters := elections.Voters{Group: f.cfg.Group, IDs: f.config.Voters(), Self: f.cfg.Replica, Exited: exited}
+	if exited == raft.None {
+		voters.First = f.cfg.FirstLeader
+	}
 	f.turns.Plan(voters, f.ticks, f.cfg.heartbeatTicks(), f.cfg.electionTicks(), f.view.Term)
 }
 

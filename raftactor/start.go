@@ -167,7 +167,8 @@ func (g *group) run(ctx actor.Context, state logstore.GroupState) {
 		ctx.Send(g.cfg.Store.Snapshots, &snapshots.Prune{Ref: *ref})
 	}
 	ctx.Request(g.cfg.Ticks, &ticker.Register{Interval: g.cfg.tick()})
-	if v := g.config.Voters(); len(v) == 1 || g.view.Last == initialIndex && g.view.Term == initialTerm {
+	isNew := g.view.Last == initialIndex && g.view.Term == initialTerm
+	if len(g.config.Voters()) == 1 || isNew && (g.cfg.FirstLeader == 0 || g.cfg.FirstLeader == g.cfg.Replica) {
 		g.failover.planCampaign(raft.None) // no leader can be disturbed
 		g.failover.campaignInTurn(ctx)
 	}

@@ -93,7 +93,7 @@ func next(s situation) plan {
 		}
 	}
 	changes := s.change()
-	if !stays && (len(changes) > 0 || s.complete()) {
+	if !stays && (len(changes) > 0 || s.complete()) && !s.promotesNextOwner(changes) {
 		if to := s.successor(s.members[i]); to != nil {
 			return plan{transfer: to, reason: "this node's replica is no longer wanted"}
 		}
@@ -105,6 +105,15 @@ func next(s situation) plan {
 		return plan{settled: true}
 	}
 	return plan{reason: s.missing()}
+}
+
+// promotesNextOwner reports whether changes give the preferred replica of an eager group its vote. A leader that has to go
+// waits for that, or the group would move twice.
+func (s situation) promotesNextOwner(changes []*consensus.Change) bool {
+	return slices.ContainsFunc(changes, func(c *consensus.Change) bool {
+		standing := s.standingOf(c.GetPeer().GetReplica())
+		return c.GetKind() == consensus.ChangePromote && standing.Eager && standing.Preferred
+	})
 }
 
 // addMissing adds the first wanted replica that is not a member.

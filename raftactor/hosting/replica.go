@@ -94,6 +94,9 @@ func (h *host) spawn(ctx actor.Context, r *replica) {
 	if r.wanted && r.wants.SettledVersion == 0 {
 		for _, w := range r.wants.Replicas {
 			cfg.Peers = append(cfg.Peers, raftactor.Peer{NodeID: w.Peer.GetNodeId(), Replica: w.Peer.GetReplica(), Address: w.Peer.GetAddress()})
+			if w.Preferred {
+				cfg.FirstLeader = w.Peer.GetReplica()
+			}
 		}
 	}
 	props, err := raftactor.Props(cfg)

@@ -70,7 +70,23 @@ func newReplicaBalancer(s *replicaSolver) *replicaBalancer {
 	for k, i := 0, 0; k < count; k, i = k+1, (i+step)%count {
 		b.add(int32(i))
 	}
+	for node := range b.home {
+		b.putOwnedLast(node)
+	}
 	return b
+}
+
+// putOwnedLast makes a node give up the partitions that it owns after all others.
+func (b *replicaBalancer) putOwnedLast(node int) {
+	var owned []int32
+	others := slices.DeleteFunc(b.home[node], func(i int32) bool {
+		isOwned := b.s.sets[i].Owner == b.s.nodes[node].ID
+		if isOwned {
+			owned = append(owned, i)
+		}
+		return isOwned
+	})
+	b.home[node] = append(others, owned...)
 }
 
 func gcd(a, b int) int {

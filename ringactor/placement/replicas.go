@@ -20,6 +20,8 @@ type ReplicaSet struct {
 	Replicas []uint64
 	// Wiped has the replicas whose nodes have lost the data, because they started with a new directory.
 	Wiped []uint64
+	// Owner is the node that runs the partition's ordinary actors, or 0. For balance, it gives up other replicas first.
+	Owner uint64
 	// InFlight means that the last move has not finished. Until then only lost replicas are replaced.
 	InFlight bool
 	// Pinned means that the replicas must not change now.

@@ -27,6 +27,7 @@ type Voters struct {
 	IDs    []uint64 // in the same order on each voter
 	Self   uint64
 	Exited uint64 // the leader whose process has exited, 0 if there was none
+	First  uint64 // the voter that has the first turn, or 0
 }
 
 // order returns the voters without the exited leader, beginning with one that depends on the group, so that one node doesn't lead all groups.
@@ -38,6 +39,9 @@ func (v Voters) order() []uint64 {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(v.Group))
 	first := len(ids) - int(h.Sum64()%uint64(len(ids))) //nolint:gosec // a group has at most 96 members
+	if at := slices.Index(ids, v.First); at >= 0 {
+		first = at
+	}
 	return slices.Concat(ids[first%len(ids):], ids[:first%len(ids)])
 }
 

@@ -48,7 +48,7 @@ func TestPlannedReplicasAllowEvenLeaders(t *testing.T) {
 				sets = append(sets, placement.ReplicaSet{Name: kind, Index: uint32(i), Factor: 3})
 			}
 		}
-		moves, err := planReplicas(sets, nodes, func(kind string) bool { return kind == "feed" })
+		moves, err := planReplicas(sets, nodes, func(kind string) bool { return kind == "feed" }, false)
 		if err != nil {
 			t.Fatal(err)
 		}

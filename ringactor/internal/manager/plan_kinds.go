@@ -21,7 +21,7 @@ const (
 	kindCreationDelay = 7 * time.Second
 	// movesPerNode, times the number of nodes, bounds the partitions whose replicas move at the same time.
 	movesPerNode = 4
-	// emptyMovesPerNode is the same for each kind with one actor for each partition, whose replicas have no state to copy.
+	// emptyMovesPerNode is the same for each ordinary kind that is planned alone, whose replicas have no state to copy.
 	emptyMovesPerNode = 32
 )
 
@@ -40,6 +40,8 @@ type kindPlanner struct {
 	// balancedState and balancedNodes are the input of the last plan that found no replica to move.
 	balancedState *metadata.State
 	balancedNodes []placement.Node
+	// notedState is the last state for which noteUsualOwners had nothing left to do.
+	notedState *metadata.State
 
 	loads loads
 }
@@ -95,6 +97,7 @@ func (k *kindPlanner) plan(ctx actor.Context, t *commandBatch) {
 	nodes := k.nodes(t.state)
 	k.splitToMinimum(t, len(nodes))
 	k.planByLoad(t, nodes)
+	k.noteUsualOwners(t)
 	created := k.nextKind(ctx, t.state, nodes)
 	if created == nil && k.isBalanced(t.state, nodes) {
 		return
@@ -111,10 +114,7 @@ func (k *kindPlanner) plan(ctx actor.Context, t *commandBatch) {
 			sets = append(sets, placement.ReplicaSet{Name: created.Name, Index: i, Factor: int(created.ReplicationFactor), Kind: restricted})
 		}
 	}
-	isAlone := func(kind string) bool {
-		return cmp.Or(t.state.Kind(kind), created).GetType() == metadata.KindPerPartition
-	}
-	moves, err := planReplicas(sets, hosts.nodes, isAlone)
+	moves, err := planReplicas(sets, hosts.nodes, plannedAlone(t.state, created), false)
 	if err != nil {
 		k.m.log.Error("planning the replicas of kinds failed", zap.Error(err))
 		return
@@ -134,9 +134,23 @@ func (k *kindPlanner) plan(ctx actor.Context, t *commandBatch) {
 	}
 }
 
-// planReplicas balances the replicas of all kinds together, except for those that have to be planned alone. The actors of a kind
-// with one for each partition can be spread evenly only if every node has its share of that very kind's replicas.
-func planReplicas(sets []placement.ReplicaSet, nodes []placement.Node, isAlone func(kind string) bool) (moves []placement.ReplicaMove, _ error) {
+// plannedAlone says which kinds have a plan of their own. Ordinary actors can be spread evenly only if every node has its
+// share of that very kind's replicas. Kinds that are too small for that stay in the common plan, or they would all be put on
+// the same nodes. created is a kind that the state doesn't have yet, or nil.
+func plannedAlone(state metadata.State, created *metadata.Kind) func(kind string) bool {
+	level := state.MinFeatureLevel()
+	return func(name string) bool {
+		k := cmp.Or(state.Kind(name), created)
+		isLarge := int(k.GetPartitions()) >= max(state.NodeCount(), 2)
+		return k.GetType() == metadata.KindPerPartition || followsOwners(k, level) && isLarge
+	}
+}
+
+// planReplicas balances the replicas of all kinds together, except for those that have to be planned alone. It returns the
+// moves that can start now, or with all the complete plan.
+func planReplicas(
+	sets []placement.ReplicaSet, nodes []placement.Node, isAlone func(kind string) bool, all bool,
+) (moves []placement.ReplicaMove, _ error) {
 	plans := [][]placement.ReplicaSet{nil} // the first is the common one
 	for len(sets) > 0 {
 		count := slices.IndexFunc(sets, func(s placement.ReplicaSet) bool { return s.Name != sets[0].Name })
@@ -155,7 +169,11 @@ func planReplicas(sets []placement.ReplicaSet, nodes []placement.Node, isAlone f
 		if i == 0 {
 			limit = movesPerNode * len(nodes)
 		}
-		more, err := placement.PlanReplicas(plan, nodes, limit+countStalled(plan, nodes))
+		limit += countStalled(plan, nodes)
+		if all {
+			limit = placement.Unlimited
+		}
+		more, err := placement.PlanReplicas(plan, nodes, limit)
 		if err != nil {
 			return nil, err
 		}
@@ -232,7 +250,7 @@ func replicaSets(state metadata.State, hosts *kindHosts) []placement.ReplicaSet 
 		for p := range state.KindPartitionsOf(k.Name) {
 			set := placement.ReplicaSet{
 				Name: k.Name, Index: p.Partition, Factor: int(k.ReplicationFactor), Kind: restricted,
-				InFlight: p.SettledVersion < p.Version, Pinned: p.SettledVersion == 0,
+				InFlight: p.SettledVersion < p.Version, Pinned: p.SettledVersion == 0, Owner: p.Owner,
 			}
 			if cap(all)-len(all) < len(p.Replicas) {
 				all = make([]uint64, 0, 1024)

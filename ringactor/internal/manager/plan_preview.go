@@ -73,7 +73,7 @@ func preview(cluster *topicelections.Cluster, drain []uint64) proto.Message {
 	}
 	hosts := newKindHosts(state, nodes, countRunners(nodes))
 	sets := replicaSets(state, hosts)
-	kinds, errKinds := placement.PlanReplicas(sets, hosts.nodes, placement.Unlimited)
+	kinds, errKinds := planReplicas(sets, hosts.nodes, plannedAlone(state, nil), true)
 	topics, errTopics := placement.PlanReplicas(topicReplicaSets(cluster), nodes, placement.Unlimited)
 	tracked, errTracked := cluster.AllMoves()
 	if err := errors.Join(errKinds, errTopics, errTracked); err != nil {

@@ -18,18 +18,15 @@ func runsKind(n *metadata.Node, kind string) bool {
 	return runs
 }
 
-// preferredLeaders returns the node that should lead each partition of a kind. That is the kind's home if it has one,
-// then a leader that was chosen for load, and otherwise the nodes take turns. No turns are assigned while replicas of
-// the kind move, because each move may change them all. Whether a node is up doesn't matter, so its failure moves only
-// the partitions that it leads. A partition that is being split has no preferred leader: a new leader would start
-// copying its keys all over again.
+// preferredLeaders returns the node that should lead each partition of a kind that doesn't follow its owners.
+// That is the kind's home if it has one, then a leader that was chosen for load, and otherwise the nodes take turns.
+// No turns are assigned while replicas of the kind move, because each move may change them all. Whether a node is up
+// doesn't matter, so its failure moves only the partitions that it leads. A partition that is being split has no preferred
+// leader: a new leader would start copying its keys all over again.
 //
 // If a partition can be led from the kind's preferred zone, only the nodes there are candidates.
 func preferredLeaders(state metadata.State, k *metadata.Kind) map[uint32]uint64 {
 	zone := topicelections.LeaderZone(state, leaderrank.Kind(k.Name))
-	if k.Type == metadata.KindPerPartition {
-		return evenOwners(state, k, zone)
-	}
 	leaders, moves := map[uint32]uint64{}, false
 	keys := map[uint64]int{} // the share of the kind's keys that each node leads
 	share := func(p *metadata.KindPartition) int { return 1 << 20 / int(k.Modulus(p)) }
@@ -58,20 +55,6 @@ func preferredLeaders(state metadata.State, k *metadata.Kind) map[uint32]uint64 
 		if isSplitting(state, p) {
 			delete(leaders, p.Partition)
 		}
-	}
-	return leaders
-}
-
-// evenOwners is preferredLeaders for a kind with one actor for each partition, whose replicas have settled. Each move restarts
-// an actor, so it begins with the owners that the metadata records.
-func evenOwners(state metadata.State, k *metadata.Kind, zone string) map[uint32]uint64 {
-	candidates, owners := make([][]uint64, k.Partitions), make([]uint64, k.Partitions)
-	for p := range state.KindPartitionsOf(k.Name) {
-		candidates[p.Partition], owners[p.Partition] = appendCandidates(nil, state, zone, p), p.Owner
-	}
-	even, leaders := evenLeaders(candidates, owners, func(node uint64) uint32 { return state.Node(node).GetWeight() }), map[uint32]uint64{}
-	for partition := range k.Partitions {
-		leaders[partition] = even[partition]
 	}
 	return leaders
 }

@@ -38,6 +38,7 @@ func slowNodesOf(view membership.View) slowNodes {
 type standings struct {
 	self    uint64
 	state   metadata.State
+	level   uint32 // the feature level of all nodes
 	members membership.View
 	slow    slowNodes
 }
@@ -54,7 +55,7 @@ func (s standings) of(group string, node uint64) leaderrank.Standing {
 		standing.Draining, zone = n.GetDrain(), topicelections.LeaderZone(s.state, leaderrank.Cluster())
 	case p != nil:
 		standing.Draining = n.GetDrain() && runsKind(n, id.Kind)
-		standing.Eager = s.state.Kind(id.Kind).GetType() == metadata.KindPerPartition
+		standing.Eager = followsOwners(s.state.Kind(id.Kind), s.level)
 		standing.Owner = standing.Eager && p.Owner == node
 		if !isSplitting(s.state, p) { // a new leader would start copying the keys all over again
 			zone = topicelections.LeaderZone(s.state, leaderrank.Kind(id.Kind))
@@ -68,6 +69,7 @@ func (s standings) of(group string, node uint64) leaderrank.Standing {
 func (m *manager) publishStandings(ctx actor.Context) {
 	before := m.standings
 	m.standings = standings{self: m.cfg.NodeID, state: m.cache.state, members: m.monitor.view, slow: m.monitor.slow}
+	m.standings.level = m.cache.state.MinFeatureLevel()
 	ctx.Send(m.cfg.Groups, &leaderrank.Standings{Of: m.standings.of, SlownessChanged: !maps.Equal(before.slow, m.standings.slow), LeadsMetadata: m.isController()})
 }
 

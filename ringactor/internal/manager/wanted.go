@@ -16,8 +16,10 @@ type wantedGroups struct {
 	state  metadata.State
 	index  uint64 // the log index of the state
 	node   uint64
+	level  uint32 // the feature level of all nodes
 	opened *openedReplicas
-	// kinds has the kinds that this node can lead. It gives up the leaderships of the others anyway.
+	// kinds has the kinds that this node can lead, and those that follow their owners. It gives up the leaderships of the
+	// others anyway, and it doesn't matter to whom.
 	kinds map[string]kindLeaders
 }
 
@@ -27,27 +29,33 @@ type kindLeaders struct {
 	// byPartition is the result of preferredLeaders. It is nil while partitions move, because then the leader of a
 	// partition doesn't depend on the others.
 	byPartition map[uint32]uint64
+	// owners takes its place for a kind that follows its owners, also while partitions move.
+	owners []uint64
 }
 
 func newWantedGroups(state metadata.State, index, node uint64, opened *openedReplicas) wantedGroups {
 	w := wantedGroups{state: state, index: index, node: node, opened: opened, kinds: map[string]kindLeaders{}}
+	w.level = state.MinFeatureLevel()
 	for k := range state.Kinds() {
-		if canLead(state.Node(node), k.Name) {
+		if canLead(state.Node(node), k.Name) || followsOwners(k, w.level) {
 			moving := 0
 			for p := range state.KindPartitionsOf(k.Name) {
 				moving += countIfMoving(p)
 			}
-			w.kinds[k.Name] = leadersOf(state, k, moving)
+			w.kinds[k.Name] = w.leadersOf(k, moving)
 		}
 	}
 	return w
 }
 
-func leadersOf(state metadata.State, k *metadata.Kind, moving int) kindLeaders {
-	if moving > 0 {
+func (w wantedGroups) leadersOf(k *metadata.Kind, moving int) kindLeaders {
+	switch {
+	case followsOwners(k, w.level):
+		return kindLeaders{moving: moving, owners: evenOwners(w.state, k)}
+	case moving > 0:
 		return kindLeaders{moving: moving}
 	}
-	return kindLeaders{byPartition: preferredLeaders(state, k)}
+	return kindLeaders{byPartition: preferredLeaders(w.state, k)}
 }
 
 func countIfMoving(p *metadata.KindPartition) int {
@@ -57,9 +65,17 @@ func countIfMoving(p *metadata.KindPartition) int {
 	return 0
 }
 
-// preferredLeader returns the node that preferredLeaders chooses for a partition, or 0.
+// preferredLeader returns the node that preferredLeaders or evenOwners chooses for a partition, or 0.
 func (w wantedGroups) preferredLeader(k *metadata.Kind, p *metadata.KindPartition) uint64 {
 	leaders := w.kinds[k.Name]
+	if leaders.owners != nil {
+		// A group that has its replicas waits for the others. Those that are new or are changing need to know now who is to
+		// win their first election, or to succeed a leader that loses its replica.
+		if leaders.moving > 0 && countIfMoving(p) == 0 {
+			return 0
+		}
+		return leaders.owners[p.Partition]
+	}
 	if leaders.moving == 0 {
 		return leaders.byPartition[p.Partition]
 	}
@@ -112,8 +128,8 @@ func (w wantedGroups) next(state metadata.State, index uint64, moved []*metadata
 		if !leads {
 			continue
 		}
-		next.kinds[k.Name] = leadersOf(state, k, moving)
-		if before.moving > 0 && moving > 0 {
+		next.kinds[k.Name] = next.leadersOf(k, moving)
+		if before.moving > 0 && moving > 0 && before.owners == nil {
 			continue
 		}
 		for p := range state.KindPartitionsOf(k.Name) {

@@ -252,9 +252,7 @@ func (s *server) onToken(ctx actor.Context, m *tokenConfirmed) {
 	switch {
 	case len(predecessors) > 0:
 		s.handovers.inherit(ctx, predecessors, s.tenure.partitions)
-	case isOwnPredecessor, s.host.perPartition && !m.recorded:
-		s.tenure.recordOwner(ctx, s.tenure.token)
-	case s.tenure.partitions != 0 && !m.recorded: // the last owner's program was resizable, and this one may not be
+	case isOwnPredecessor, !m.recorded:
 		s.tenure.recordOwner(ctx, s.tenure.token)
 	}
 	if s.host.singleton {

@@ -18,7 +18,7 @@ import (
 //
 // A leader gets a fencing token from the metadata, and then confirms with a quorum that it still leads. Its successor
 // is elected after that and asks later, so it gets a higher token. The leader also records in the metadata that it owns
-// the partition, if anybody needs to know: subscribers of the owners, a resize, or the next leader after a handover.
+// the partition. The placement starts from that, and so do subscribers of the owners, a resize and a handover.
 type tenure struct {
 	*site
 	onRecorded func(actor.Context) // the metadata has this server as the owner, with its present token
@@ -231,7 +231,7 @@ func (t *tenure) recordOwner(ctx actor.Context, token uint64) {
 		return
 	}
 	command := t.ownerRecord(token)
-	command.HasInherited = t.host.handsOver()
+	command.HasInherited = true
 	t.recordedResizable = command.Resizable
 	actors.Ask(ctx, t.metadata(ctx), consensus.NewPropose(command), recordTimeout, func(res any, err error) {
 		if _, err := consensus.Reply[*consensus.Proposed](res, err); err != nil {

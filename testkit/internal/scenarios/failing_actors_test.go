@@ -161,7 +161,8 @@ func TestScenarioSingletonThatFailsEverywhereSettles(t *testing.T) {
 	})
 }
 
-func TestScenarioSingletonReturnsToItsNodeAfterAnHour(t *testing.T) {
+// The balancer avoids the first node for an hour. After that, a move would still have no reason.
+func TestScenarioSingletonStaysWhereItWorks(t *testing.T) {
 	t.Parallel()
 	playFragile(t, (*fragile).function, func(w *testkit.World, f *fragile, first *testkit.Node) {
 		f.broken = map[int]bool{first.ID(): true}
@@ -169,10 +170,8 @@ func TestScenarioSingletonReturnsToItsNodeAfterAnHour(t *testing.T) {
 		f.starts = []int{first.ID()}
 		w.RunFor(10 * time.Second)
 		f.broken = nil
-		w.RunFor(59 * time.Minute)
+		w.RunFor(61 * time.Minute)
 		w.Require("it stays away", len(f.starts) == 2, "%v", f.starts)
-		w.RunFor(2 * time.Minute)
-		w.Require("the balancer brings it back", len(f.starts) == 3 && f.last() == first.ID(), "%v", f.starts)
 	})
 }
 
