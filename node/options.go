@@ -71,6 +71,7 @@ func (o *options) check(cfg Config) error {
 	if o.components.ring {
 		faults = append(faults, (&ringactor.Config{NodeID: cfg.ID, Kinds: o.kinds}).Validate())
 	}
+	faults = append(faults, o.checkRole(cfg))
 	tags := memberTags(cfg, BuildVersion().Version, o.kinds)
 	if err := swim.ValidateTags(tags); err != nil && o.components.swim {
 		faults = append(faults, fmt.Errorf("the node announces its version, its feature level, its topics, zone and rack "+

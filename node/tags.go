@@ -7,6 +7,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
+	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/swimactor/swim"
@@ -22,6 +23,10 @@ func memberTags(c Config, version string, kinds []ringactor.Kind) map[string]str
 		if value != "" {
 			tags[tag] = value
 		}
+	}
+	delete(tags, membership.TagNodeRole)
+	if c.Role == config.RoleVoter || c.Role == config.RoleClient {
+		tags[membership.TagNodeRole] = c.Role
 	}
 	tags[ringactor.TagFeatureLevel] = strconv.Itoa(metadata.FeatureLevel)
 	maps.Copy(tags, ringactor.TopicTags(kinds))

@@ -15,7 +15,12 @@ const (
 	TagRoles = "roles"
 	// TagVersion is the software version of the member.
 	TagVersion = "version"
+	// TagNodeRole has the member's setting node_role, unless that is the default. Only the node itself sets it.
+	TagNodeRole = "cluster$role"
 )
+
+// IsClient reports whether the member has the setting node_role: client. It then never votes, and stores no replica.
+func (m *Member) IsClient() bool { return m.GetTags()[TagNodeRole] == "client" }
 
 // Zone returns the member's failure domain, which may be empty.
 func (m *Member) Zone() string { return m.GetTags()[TagZone] }

@@ -70,6 +70,7 @@ func (k *checker) err(key string, err error) {
 func (c Config) faults() []checkFault {
 	var k checker
 	c.checkIdentity(&k)
+	c.checkRole(&k)
 	c.checkAddresses(&k)
 	c.checkRaft(&k)
 	c.checkLogs(&k)
@@ -111,6 +112,21 @@ func (c Config) checkIdentity(k *checker) {
 	}
 	if size > maxTagBytes {
 		k.fault("tags", "are %d bytes of names and values, at most %d are allowed", size, maxTagBytes)
+	}
+}
+
+func (c Config) checkRole(k *checker) {
+	switch c.Role {
+	case "", RoleMember, RoleVoter:
+	case RoleClient:
+		if len(c.Peers)+len(c.Gossip.KnownPeers) == 0 {
+			k.fault("node_role raft.peers", "is client, which forms no cluster: list the nodes to join in raft.peers")
+		}
+		if c.Logs.Topics != "" || c.Kafka.Bind != "" {
+			k.fault("node_role", "is client, which stores no replica: remove logs.topics and kafka.bind_address")
+		}
+	default:
+		k.fault("node_role", "%s is not member, voter or client", shortQuote(c.Role))
 	}
 }
 

@@ -30,6 +30,10 @@ type Config struct {
 	// NodeName is the node's name in logs and tables. Default: the host's name. [node_name]
 	NodeName string
 
+	// Role says whether the node votes and stores replicas: [RoleMember], [RoleVoter] or [RoleClient].
+	// Default RoleMember. [node_role]
+	Role string
+
 	// Bind is the host:port that the remote listens on (QUIC, so UDP). Default "0.0.0.0:9093". [bind_address]
 	Bind string
 
@@ -84,6 +88,17 @@ type Config struct {
 
 	unknownVariables []string // warnings of Load; they never change afterwards
 }
+
+// The values of Config.Role.
+const (
+	// RoleMember stores replicas, and votes in the metadata group if that needs it.
+	RoleMember = "member"
+	// RoleVoter is a member that is preferred for a vote, as the cluster's initial voters are.
+	RoleVoter = "voter"
+	// RoleClient only sends, requests, subscribes and follows the members. It never votes, stores no replica and needs no
+	// lasting data directory, and the cluster forgets it when it goes.
+	RoleClient = "client"
+)
 
 // Raft contains the settings of every Raft group of the node. They should be the same on all nodes.
 type Raft struct {

@@ -27,6 +27,7 @@ var settings = []setting{
 	{"node_id", func(c *Config) any { return (*nodeNumber)(&c.ID) }, "The node's number, unique in the cluster and never 0. \"auto\" takes the ordinal of a\nStatefulSet host name plus one: rivven-0 is node 1. Required.", "1"},
 	{"name", func(c *Config) any { return &c.Name }, "The cluster's name, and the trust domain of its certificates.", ""},
 	{"node_name", func(c *Config) any { return &c.NodeName }, "The node's name in logs and tables. Default: the host's name.", "node1"},
+	{"node_role", func(c *Config) any { return &c.Role }, "voter: preferred for a vote in the metadata. client: never votes, stores no replica, and is forgotten\nwhen it goes. Default: member.", "client"},
 	{"bind_address", func(c *Config) any { return &c.Bind }, "Where the node listens for the other nodes (QUIC over UDP).", ""},
 	{"advertise_address", func(c *Config) any { return &c.Advertise }, "Where the other nodes reach this one. Default: bind_address where it names a host, else the\nhost's name where it resolves, else the first usable interface.", "\"node1:9093\""},
 	{"data_dir", func(c *Config) any { return &c.DataDir }, "The directory for the node's state. Default: rivven-data/node<id>.", "rivven-data/node1"},

@@ -27,6 +27,8 @@ type Config struct {
 	// Draining are the nodes that are about to be stopped for good. They get no vote, and lose
 	// theirs if the other voters are no majority. nil: none.
 	Draining *actors.Members
+	// Rank returns the rank of a node. member is nil if the membership doesn't know the node. nil: all nodes are equal.
+	Rank func(node uint64, member *membership.Member) Rank
 	// TargetVoters is the number of voters to keep, odd and at most 7. Default 3.
 	TargetVoters int
 	// MaxReplicas is the size up to which the autopilot adds replicas to the group. Default 64.
@@ -154,6 +156,10 @@ func (a *autopilot) lead(ctx actor.Context, st *consensus.Status) {
 		a.schedule(ctx)
 		return
 	}
+	if p.nextLeader != nil {
+		a.handOver(ctx, p)
+		return
+	}
 	a.log.Info("changing the membership", zap.String("reason", p.reason), zap.Strings("changes", describe(p.changes)))
 	actors.Ask(ctx, a.cfg.Group, &consensus.ChangeMembership{Changes: p.changes, MaxNodes: uint32(a.cfg.MaxReplicas)}, 10*a.cfg.Interval, func(res any, err error) {
 		a.schedule(ctx)
@@ -165,6 +171,18 @@ func (a *autopilot) lead(ctx actor.Context, st *consensus.Status) {
 		}
 		a.changes.Add(1)
 		a.log.Info("membership changed", zap.Uint64("index", done.GetIndex()), zap.Int("voters", len(done.GetVoters())), zap.Int("learners", len(done.GetLearners())))
+	})
+}
+
+// handOver transfers the leadership, so that the next leader's autopilot can move this node's vote.
+func (a *autopilot) handOver(ctx actor.Context, p plan) {
+	a.log.Info("transferring leadership", zap.Uint64("to", p.nextLeader.GetNodeId()), zap.String("reason", p.reason))
+	transfer := &consensus.TransferLeadership{ToReplica: p.nextLeader.GetReplica()}
+	actors.Ask(ctx, a.cfg.Group, transfer, 10*a.cfg.Interval, func(res any, err error) {
+		a.schedule(ctx)
+		if _, err := consensus.Reply[*consensus.LeadershipTransferred](res, err); err != nil {
+			a.log.Warn("leadership not transferred", zap.Uint64("to", p.nextLeader.GetNodeId()), zap.Error(err))
+		}
 	})
 }
 
@@ -188,6 +206,9 @@ func (a *autopilot) replicas(st *consensus.Status, now time.Duration) []replica 
 		}
 		if m := a.members[p.GetPeer().GetNodeId()]; m != nil {
 			r.zone, r.rack = m.Zone(), m.GetTags()[membership.TagRack]
+		}
+		if node := p.GetPeer().GetNodeId(); a.cfg.Rank != nil {
+			r.rank = a.cfg.Rank(node, a.members[node])
 		}
 		if !r.inContact(l) {
 			delete(a.since, id)
@@ -221,7 +242,7 @@ func (a *autopilot) newcomers(st *consensus.Status, now time.Duration) []*consen
 	var out []*consensus.Peer
 	for _, m := range a.members.Sorted() {
 		directory, ok := actors.IDFromBytes(m.GetDirectoryId())
-		if !ok || !a.cfg.Members.Has(m.GetNodeId()) {
+		if !ok || !a.cfg.Members.Has(m.GetNodeId()) || m.IsClient() {
 			continue
 		}
 		id := actors.ReplicaID(directory)

@@ -9,6 +9,8 @@
 //   - A learner that was silent for long is removed. With [Config.KeepAbsent], silent nodes stay as learners while there is room.
 //   - A node of the cluster without a replica in the group is added as a learner, up to a limit.
 //   - Voters are distributed over the zones in the nodes' tags, and then over the racks.
+//   - Within that, a vote moves to a learner with a higher [Rank] once that has caught up.
+//   - A client gets no replica.
 //
 // The decisions are a pure function of the group's status and of the membership (plan.go).
 package autopilot

@@ -20,6 +20,7 @@ type replica struct {
 	stable   time.Duration // for how long it has been in contact
 	zone     string        // empty: unknown
 	rack     string        // within the zone; empty: unknown
+	rank     Rank
 }
 
 // limits are the parameters of a plan.
@@ -32,10 +33,12 @@ type limits struct {
 // plan is the next change of the membership. It is empty if nothing has to be changed, or nothing can be.
 type plan struct {
 	changes []*consensus.Change
-	reason  string
+	// nextLeader takes the place of changes if the leader has to hand over first, because it can't give up its own vote.
+	nextLeader *consensus.Peer
+	reason     string
 }
 
-func (p plan) none() bool { return len(p.changes) == 0 }
+func (p plan) none() bool { return len(p.changes) == 0 && p.nextLeader == nil }
 
 // next returns the next change. newcomers are the nodes without a replica in the group, in the order in which to add them.
 func next(members []replica, newcomers []*consensus.Peer, l limits) plan {
@@ -44,6 +47,7 @@ func next(members []replica, newcomers []*consensus.Peer, l limits) plan {
 		func() plan { return replaceDead(members, l) },
 		func() plan { return promote(members, l) },
 		func() plan { return releaseDraining(members, l) },
+		func() plan { return followRanks(members, l) },
 		func() plan { return cleanUp(members, l) },
 		func() plan { return add(members, newcomers, l) },
 		func() plan { return spread(members, l) },
@@ -142,8 +146,8 @@ func voters(members []replica) []replica {
 	return slices.DeleteFunc(slices.Clone(members), func(r replica) bool { return !r.voter })
 }
 
-// candidate returns the learner to promote in addition to the given voters: from the zone and the rack with the fewest of them, then with the lowest node id. A node has only
-// one vote.
+// candidate returns the learner to promote in addition to the given voters: from the zone and the rack with the fewest of them,
+// then with the highest rank and the lowest node id. A node has only one vote.
 func candidate(members, beside []replica, l limits) (replica, bool) {
 	var out []replica
 	for _, r := range members {
@@ -156,7 +160,7 @@ func candidate(members, beside []replica, l limits) (replica, bool) {
 	}
 	return slices.MinFunc(out, func(a, b replica) int {
 		return cmp.Or(cmp.Compare(inZone(beside, a.zone), inZone(beside, b.zone)), cmp.Compare(inRack(beside, a), inRack(beside, b)),
-			cmp.Compare(a.peer.GetNodeId(), b.peer.GetNodeId()), cmp.Compare(a.peer.GetReplica(), b.peer.GetReplica()))
+			cmp.Compare(b.rank, a.rank), cmp.Compare(a.peer.GetNodeId(), b.peer.GetNodeId()), cmp.Compare(a.peer.GetReplica(), b.peer.GetReplica()))
 	}), true
 }
 
@@ -253,7 +257,8 @@ func spread(members []replica, l limits) plan {
 	}
 	var from *replica
 	for i := range now {
-		if v := &now[i]; !v.self && (from == nil || inZone(now, v.zone) > inZone(now, from.zone)) {
+		v := &now[i]
+		if !v.self && (from == nil || cmp.Or(inZone(now, v.zone)-inZone(now, from.zone), cmp.Compare(from.rank, v.rank)) > 0) {
 			from = v
 		}
 	}

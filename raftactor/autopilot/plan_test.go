@@ -104,7 +104,8 @@ func show(p plan) string {
 }
 
 // Whatever it sees, it ends: applied again and again, the plans lead to a membership that needs none. On the way the leader stays, the
-// voters are never fewer than they were or the target, no node gets two votes, and a voter that is well loses its vote only to another zone.
+// voters are never fewer than they were or the target, no node gets two votes, and a voter that is well loses its vote only to another zone or rack, or
+// to a higher rank.
 func TestPlansConverge(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l := usual
@@ -113,12 +114,14 @@ func TestPlansConverge(t *testing.T) {
 		for node := uint64(2); node <= rapid.Uint64Range(2, 9).Draw(t, "nodes"); node++ {
 			r := learner(node, in(rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "zone")))
 			r.voter = rapid.Bool().Draw(t, "voter")
+			r.rank = Rank(rapid.IntRange(0, int(RankVoter)).Draw(t, "rank"))
+			r.rack = rapid.SampledFrom([]string{"", "x", "y"}).Draw(t, "rack")
 			if rapid.Bool().Draw(t, "dead") {
 				silent(rapid.SampledFrom([]time.Duration{3 * time.Second, time.Hour}).Draw(t, "silent"))(&r)
 			}
 			members = append(members, r)
 			if rapid.Bool().Draw(t, "wiped") {
-				members = append(members, learner(node, disk(10*node+1), in(r.zone)))
+				members = append(members, learner(node, disk(10*node+1), in(r.zone), on(r.rack), ranked(r.rank)))
 			}
 		}
 		for range 50 {

@@ -215,7 +215,9 @@ type Node struct {
 	TopicPatterns []string `protobuf:"bytes,14,rep,name=topic_patterns,json=topicPatterns,proto3" json:"topic_patterns,omitempty"`
 	ActorTopics   []string `protobuf:"bytes,15,rep,name=actor_topics,json=actorTopics,proto3" json:"actor_topics,omitempty"`
 	// Feature level 7. A failure domain within the zone.
-	Rack          string `protobuf:"bytes,16,opt,name=rack,proto3" json:"rack,omitempty"`
+	Rack string `protobuf:"bytes,16,opt,name=rack,proto3" json:"rack,omitempty"`
+	// Feature level 14. The node never votes and stores no replica, and is deregistered when it goes.
+	Client        bool `protobuf:"varint,17,opt,name=client,proto3" json:"client,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -360,6 +362,13 @@ func (x *Node) GetRack() string {
 		return x.Rack
 	}
 	return ""
+}
+
+func (x *Node) GetClient() bool {
+	if x != nil {
+		return x.Client
+	}
+	return false
 }
 
 type Topic struct {
@@ -5000,7 +5009,7 @@ var File_ringactor_metadata_metadata_proto protoreflect.FileDescriptor
 
 const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\n" +
-	"!ringactor/metadata/metadata.proto\x12\x12rivven.metadata.v1\x1a\x19google/protobuf/any.proto\x1a%ringactor/metadata/coordination.proto\x1a!ringactor/metadata/tracking.proto\"\xda\x03\n" +
+	"!ringactor/metadata/metadata.proto\x12\x12rivven.metadata.v1\x1a\x19google/protobuf/any.proto\x1a%ringactor/metadata/coordination.proto\x1a!ringactor/metadata/tracking.proto\"\xf2\x03\n" +
 	"\x04Node\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12\x18\n" +
 	"\areplica\x18\x02 \x01(\x04R\areplica\x12\x12\n" +
@@ -5020,7 +5029,8 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\x05kinds\x18\r \x03(\tR\x05kinds\x12%\n" +
 	"\x0etopic_patterns\x18\x0e \x03(\tR\rtopicPatterns\x12!\n" +
 	"\factor_topics\x18\x0f \x03(\tR\vactorTopics\x12\x12\n" +
-	"\x04rack\x18\x10 \x01(\tR\x04rack\"\xa1\x05\n" +
+	"\x04rack\x18\x10 \x01(\tR\x04rack\x12\x16\n" +
+	"\x06client\x18\x11 \x01(\bR\x06client\"\xa1\x05\n" +
 	"\x05Topic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x1e\n" +

@@ -27,6 +27,9 @@ func (s *transition) registerNode(c *RegisterNode) (proto.Message, error) {
 		if n.Generation == old.Generation && n.Replica != old.Replica {
 			return nil, refuse(ReasonStaleGeneration, "node %d with generation %d has replica id %d, not %d", n.NodeId, n.Generation, old.Replica, n.Replica)
 		}
+		if n.Client && !old.Client {
+			return nil, refuse(ReasonNodeInUse, "node %d is registered, and may have replicas: remove it before a client takes its id", n.NodeId)
+		}
 		n.Drain = old.Drain
 	} else if treeOf(s.nodes).Len() >= MaxNodes {
 		return nil, refuse(ReasonLimit, "%d nodes are registered, which is the limit: deregister one that left", treeOf(s.nodes).Len())
@@ -41,6 +44,8 @@ func checkNode(n *Node, manyKinds bool) error {
 		return refuse(ReasonInvalid, "node %d has replica id %d and generation %d, none may be 0", n.NodeId, n.Replica, n.Generation)
 	case n.Weight > maxNodeWeight:
 		return refuse(ReasonInvalid, "node %d has weight %d, want 0 to %d", n.NodeId, n.Weight, maxNodeWeight)
+	case n.Client && (n.Weight > 0 || len(n.Kinds)+len(n.TopicPatterns) > 0):
+		return refuse(ReasonInvalid, "node %d is a client, which has no weight, kinds or topics", n.NodeId)
 	case n.FeatureLevel == 0:
 		return refuse(ReasonInvalid, "node %d has no feature level", n.NodeId)
 	case n.State < NodeAlive || n.State > NodeLeft:

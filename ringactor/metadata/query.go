@@ -27,7 +27,7 @@ func (s State) Query(request proto.Message) (proto.Message, error) {
 	case *ListKinds:
 		return s.listKinds(q), nil
 	case *ListNodes:
-		return &NodeList{Nodes: slices.Collect(s.Nodes())}, nil
+		return &NodeList{Nodes: slices.Collect(s.NodesAndClients())}, nil
 	case *GetConfig:
 		e := s.Config(q.Key)
 		if e == nil {

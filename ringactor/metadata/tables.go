@@ -14,7 +14,7 @@ import (
 // export are each one loop over them.
 var tables = []table{
 	declare(recordNode, MaxNodes, "nodes", (*draft).loadNode,
-		State.Nodes,
+		State.NodesAndClients,
 		func(e *Export) *[]*Node { return &e.Nodes }),
 	declare(recordTopic, MaxTopics, "topics", (*draft).loadTopic,
 		func(s State) iter.Seq[*Topic] { return values(treeOf(s.topics).All()) },

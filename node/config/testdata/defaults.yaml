@@ -6,6 +6,9 @@ cluster:
   name: "rivven"
   # The node's name in logs and tables. Default: the host's name.
   # node_name: node1
+  # voter: preferred for a vote in the metadata. client: never votes, stores no replica, and is forgotten
+  # when it goes. Default: member.
+  # node_role: client
   # Where the node listens for the other nodes (QUIC over UDP).
   bind_address: "0.0.0.0:9093"
   # Where the other nodes reach this one. Default: bind_address where it names a host, else the

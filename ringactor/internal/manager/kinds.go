@@ -53,6 +53,16 @@ func KindTags(kinds []Kind) map[string]string {
 	return tags
 }
 
+// HasKindsOrTopics reports whether a member's tags announce any kind, or declare any topic.
+func HasKindsOrTopics(tags map[string]string) bool {
+	for tag := range tags { //nolint:determinism // the order doesn't matter
+		if strings.HasPrefix(tag, kindTag) {
+			return true
+		}
+	}
+	return tags[TagManyKinds] != "" || tags[TagTopics] != ""
+}
+
 // announcedKinds returns the kinds that a member announces, in the order of their names. It ignores what only a newer version knows.
 func announcedKinds(member *membership.Member) []*metadata.Kind {
 	var kinds []*metadata.Kind

@@ -37,7 +37,7 @@ func (n *nodeMonitor) updateDownNodes(ctx actor.Context) {
 		return
 	}
 	down, deadOrLeft := make(map[uint64]time.Duration), make(map[uint64]time.Duration)
-	for registered := range n.m.cache.state.Nodes() {
+	for registered := range n.m.cache.state.NodesAndClients() {
 		switch {
 		case registered.State != metadata.NodeAlive:
 			deadOrLeft[registered.NodeId] = n.firstNoticed(ctx, n.deadOrLeftSince, registered.NodeId, n.m.cfg.ReplacementDelay)
@@ -90,6 +90,7 @@ func (n *nodeMonitor) commands() []proto.Message {
 			if want := n.nodeOf(member); want != nil && !sameNode(registered, want) {
 				commands = append(commands, metadata.Registration(want))
 			}
+		case registered.GetClient():
 		case member.GetState() == membership.StateLeft && registered != nil && registered.State != metadata.NodeLeft:
 			commands = append(commands, setState(registered, metadata.NodeLeft))
 		}
@@ -100,7 +101,19 @@ func (n *nodeMonitor) commands() []proto.Message {
 			commands = append(commands, setState(registered, metadata.NodeDead))
 		}
 	}
+	for registered := range state.NodesAndClients() {
+		if registered.Client && n.isGone(registered) {
+			commands = append(commands, &metadata.DeregisterNode{NodeId: registered.NodeId, Generation: registered.Generation})
+		}
+	}
 	return commands
+}
+
+// isGone reports whether a client has stopped, or has been down for the grace period. One that still runs joins again.
+func (n *nodeMonitor) isGone(client *metadata.Node) bool {
+	member := n.view[client.NodeId]
+	hasLeft := member.GetState() == membership.StateLeft && member.GetGeneration() >= client.Generation
+	return hasLeft || client.State != metadata.NodeAlive || n.failoverDue(client.NodeId)
 }
 
 func setState(n *metadata.Node, state metadata.NodeState) *metadata.UpdateNode {
@@ -124,6 +137,10 @@ func (n *nodeMonitor) nodeOf(member *membership.Member) *metadata.Node {
 	state := n.m.cache.state
 	registered.TopicPatterns = declaredIn(member)
 	registered.Rack = member.GetTags()[membership.TagRack]
+	if member.IsClient() {
+		registered.Client, registered.Weight = true, 0
+		return registered
+	}
 	kinds, known := n.kindsOf(member)
 	switch before := state.Node(member.GetNodeId()); {
 	case known:

@@ -57,7 +57,7 @@ func TestScenarioNewcomersBecomeVotersUpToTheTarget(t *testing.T) {
 	})
 }
 
-// A voter that stays away past the grace is replaced by the learner, in one joint change; it comes back as a learner itself.
+// A voter that stays away past the grace is replaced by the learner, in one joint change. An initial voter gets its vote back.
 func TestScenarioDeadVoterIsReplaced(t *testing.T) {
 	play(t, testkit.Scenario{Configure: impatient}, func(w *testkit.World) {
 		leader := formed(w)
@@ -70,7 +70,7 @@ func TestScenarioDeadVoterIsReplaced(t *testing.T) {
 		w.PutEventually(1, leader, "k", "1", 5*time.Second)
 
 		dead.Restart()
-		membersAre(w, 30*time.Second, []*testkit.Node{leader, spare, other}, []*testkit.Node{dead})
+		membersAre(w, 30*time.Second, []*testkit.Node{leader, dead, other}, []*testkit.Node{spare})
 		read(w, dead, "k", "1")
 	})
 }
@@ -87,7 +87,7 @@ func TestScenarioDeadVoterWithoutReplacementStays(t *testing.T) {
 		spare := joined(w, leader)
 		membersAre(w, 20*time.Second, []*testkit.Node{leader, spare, others[1]}, nil)
 		others[0].Restart()
-		membersAre(w, 30*time.Second, []*testkit.Node{leader, spare, others[1]}, []*testkit.Node{others[0]})
+		membersAre(w, 30*time.Second, []*testkit.Node{leader, others[0], others[1]}, []*testkit.Node{spare})
 	})
 }
 

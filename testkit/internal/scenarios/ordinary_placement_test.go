@@ -56,7 +56,9 @@ func (s *whereabouts) forgetMoves() {
 func (s *whereabouts) requireEven(when string) {
 	counts := make([]int, len(s.w.Nodes()))
 	for index := range s.rooms.Partitions {
-		counts[leaderOf(s.w, s.rooms.Name, index).ID()-1]++
+		if leader := leaderOf(s.w, s.rooms.Name, index); leader != nil {
+			counts[leader.ID()-1]++
+		}
 	}
 	s.w.Require("ordinary: the spread is even", slices.Max(counts)-slices.Min(counts) <= 1, "%s: %v", when, counts)
 }

@@ -107,9 +107,13 @@ func (c *collection) readMembers(next func()) {
 		if !ok {
 			c.view.Err = &client.Error{Code: client.CodeUnavailable, Message: "the membership does not answer", Cause: err}
 		}
-		c.view.Members = members.GetMembers()
+		c.view.Members = slices.DeleteFunc(slices.Clone(members.GetMembers()), func(m *membership.Member) bool {
+			return m.IsClient() && !m.Up()
+		})
 		for _, m := range c.view.Members {
-			c.view.addNode(m.GetNodeId()).member = m
+			if !m.IsClient() || m.GetNodeId() == c.cfg.NodeID {
+				c.view.addNode(m.GetNodeId()).member = m
+			}
 		}
 		next()
 	})
@@ -199,7 +203,9 @@ func (c *collection) readNodes(next func()) {
 			}
 			v.Records, v.index = list.GetNodes(), index
 			for _, record := range v.Records {
-				v.addNode(record.GetNodeId()).record = record
+				if !record.GetClient() || record.GetNodeId() == c.cfg.NodeID {
+					v.addNode(record.GetNodeId()).record = record
+				}
 			}
 			next()
 		})

@@ -26,7 +26,7 @@ type View struct {
 	self         uint64
 	singleGroup  string // see SingleGroup
 	local        Local
-	nodes        []*node               // members and registered nodes, by id
+	nodes        []*node               // members and registered nodes, by id; other clients are only listed above
 	replicas     map[string][]sighting // by group
 	replicaCount int
 	programs     []*program          // the one that has run the longest comes first

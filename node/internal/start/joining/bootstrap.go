@@ -47,6 +47,8 @@ type Config struct {
 	HoldsMetadata bool
 	// HasReplica is set if the node's log store has a replica of the group. A node of a cluster without one asks the members whether it gets one.
 	HasReplica bool
+	// IsClient says that the node forms no cluster, and joins one only as an observer. It needs HoldsMetadata.
+	IsClient bool
 	// MaxReplicas is the highest number of nodes with a replica of the group; default [MaxReplicas]. Further nodes become observers if the group holds the
 	// metadata, and are refused otherwise.
 	MaxReplicas int

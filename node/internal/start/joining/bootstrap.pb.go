@@ -275,7 +275,9 @@ type Join struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Candidate *Candidate             `protobuf:"bytes,1,opt,name=candidate,proto3" json:"candidate,omitempty"`
 	// The highest level of metadata commands that the candidate knows. 0: it can't be an observer.
-	FeatureLevel  uint32 `protobuf:"varint,2,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
+	FeatureLevel uint32 `protobuf:"varint,2,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
+	// Feature level 14. The candidate wants to be an observer, however few replicas the group has.
+	Client        bool `protobuf:"varint,3,opt,name=client,proto3" json:"client,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -322,6 +324,13 @@ func (x *Join) GetFeatureLevel() uint32 {
 		return x.FeatureLevel
 	}
 	return 0
+}
+
+func (x *Join) GetClient() bool {
+	if x != nil {
+		return x.Client
+	}
+	return false
 }
 
 // Joined says that the candidate belongs to the cluster: its replica is a member of the group, or it is an observer.
@@ -581,10 +590,11 @@ const file_node_internal_start_joining_bootstrap_proto_rawDesc = "" +
 	"\vInitialised\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12H\n" +
-	"\rconfiguration\x18\x02 \x01(\v2\".rivven.bootstrap.v1.ConfigurationR\rconfiguration\"i\n" +
+	"\rconfiguration\x18\x02 \x01(\v2\".rivven.bootstrap.v1.ConfigurationR\rconfiguration\"\x81\x01\n" +
 	"\x04Join\x12<\n" +
 	"\tcandidate\x18\x01 \x01(\v2\x1e.rivven.bootstrap.v1.CandidateR\tcandidate\x12#\n" +
-	"\rfeature_level\x18\x02 \x01(\rR\ffeatureLevel\"\xb8\x01\n" +
+	"\rfeature_level\x18\x02 \x01(\rR\ffeatureLevel\x12\x16\n" +
+	"\x06client\x18\x03 \x01(\bR\x06client\"\xb8\x01\n" +
 	"\x06Joined\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12H\n" +

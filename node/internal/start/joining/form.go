@@ -87,6 +87,9 @@ func (b *bootstrap) ownReport(ctx actor.Context) *Report {
 	now := actors.EnvOf(ctx).Boot()
 	candidates := b.view.candidates(now)
 	r := &Report{Candidates: candidates}
+	if b.cfg.IsClient { // no configuration with it may ever be complete
+		return r
+	}
 	if configuration, err := configurationOf(b.cfg.ClusterName, candidates); err == nil {
 		r.Complete = len(b.view.unreachable(now)) == 0 && len(b.reasonsNotToForm(ctx, candidates)) == 0
 		r.Digest = configuration.digest()
@@ -118,6 +121,10 @@ func (b *bootstrap) decide(ctx actor.Context) {
 	}
 	if missing := b.view.unreachable(now); len(missing) > 0 {
 		b.reportWaiting(ctx, missing)
+		return
+	}
+	if b.cfg.IsClient {
+		b.reportWaiting(ctx, []string{"a member of a cluster, because a client forms none"})
 		return
 	}
 	if b.id.ClusterID != "" { // a node of a cluster never forms another one

@@ -19,6 +19,10 @@ func (b *bootstrap) join(ctx actor.Context, peer *actors.PeerInfo) {
 	if b.joining {
 		return
 	}
+	if b.cfg.IsClient && peer.IsOlder { // it would add a learner
+		b.reportWaiting(ctx, []string{peer.Address + " runs a release without clients: upgrade all nodes first"})
+		return
+	}
 	b.joining = true
 	actors.AskClass(actors.Control, ctx, bootstrapAt(peer.Address), b.joinRequest(), joinTimeout, func(res any, err error) {
 		b.joining = false
@@ -41,7 +45,7 @@ func (b *bootstrap) join(ctx actor.Context, peer *actors.PeerInfo) {
 }
 
 func (b *bootstrap) joinRequest() *Join {
-	m := &Join{Candidate: b.view.self}
+	m := &Join{Candidate: b.view.self, Client: b.cfg.IsClient}
 	if b.cfg.HoldsMetadata {
 		m.FeatureLevel = b.registry.FeatureLevel()
 	}

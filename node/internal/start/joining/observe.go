@@ -39,18 +39,24 @@ func (b *bootstrap) addObserver(ctx actor.Context, peer *actors.PeerInfo, m *Joi
 			b.refuseJoin(ctx, peer, &JoinRefused{Message: "the metadata group does not answer here: " + err.Error(), Temporary: true})
 			return
 		}
+		if m.GetClient() && !knowClients(nodes) {
+			b.refuseJoin(ctx, peer, &JoinRefused{Message: "not all nodes are known to run a release with clients", Temporary: true})
+			return
+		}
 		c := m.GetCandidate()
 		var earlier RegisteredNode
 		var old []*consensus.Peer
 		if i := slices.IndexFunc(nodes, func(n RegisteredNode) bool { return n.GetNodeId() == c.GetNodeId() }); i >= 0 {
 			earlier = nodes[i]
-			if earlier.GetReplica() == c.peer().GetReplica() {
+			if earlier.GetReplica() == c.peer().GetReplica() && !m.GetClient() { // a client may be about to be forgotten
 				b.admit(ctx, c, members, answer.GetIndex(), b.replicasToFollow(members))
 				return
 			}
-			old = []*consensus.Peer{{NodeId: earlier.GetNodeId(), Replica: earlier.GetReplica(), Address: earlier.GetAddress()}}
+			if earlier.GetReplica() != c.peer().GetReplica() {
+				old = []*consensus.Peer{{NodeId: earlier.GetNodeId(), Replica: earlier.GetReplica(), Address: earlier.GetAddress()}}
+			}
 		}
-		registration := b.registry.Registration(earlier, c.peer(), peer, m.GetFeatureLevel())
+		registration := b.registry.Registration(earlier, c.peer(), peer, m)
 		b.unlessAnyAlive(ctx, old, func() { b.registerObserver(ctx, peer, c, registration, members) })
 	})
 }
@@ -80,6 +86,10 @@ func (b *bootstrap) replicasToFollow(members []*consensus.Peer) []string {
 // checkReplica asks another node whether this one is still a member of the group if its replica has known no leader for a while, or has applied its own removal. The autopilot removes replicas that were away for long, and
 // may have given their place to others. Then this node becomes an observer.
 func (b *bootstrap) checkReplica(ctx actor.Context, status *consensus.Status) {
+	if b.cfg.IsClient {
+		b.checkRegistration(ctx, status)
+		return
+	}
 	now := actors.EnvOf(ctx).Boot()
 	replicas := slices.Concat(status.GetVoters(), status.GetLearners())
 	counted := slices.ContainsFunc(replicas, func(p *consensus.Peer) bool { return p.GetReplica() == status.GetSelf().GetReplica() })

@@ -16,7 +16,7 @@ type Registry interface {
 	ListKeys(prefix, after string) proto.Message
 	Keys(res any, err error) (keys []string, more bool, _ error)
 	// Registration returns the command that registers an observer. earlier is nil if its node id is new.
-	Registration(earlier RegisteredNode, replica *consensus.Peer, process *actors.PeerInfo, featureLevel uint32) proto.Message
+	Registration(earlier RegisteredNode, replica *consensus.Peer, process *actors.PeerInfo, request *Join) proto.Message
 }
 
 // RegisteredNode is a node's record in the metadata.
@@ -25,4 +25,5 @@ type RegisteredNode interface {
 	GetReplica() uint64
 	GetGeneration() uint64
 	GetAddress() string
+	GetFeatureLevel() uint32
 }

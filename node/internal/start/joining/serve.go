@@ -57,6 +57,10 @@ func (b *bootstrap) serveJoin(ctx actor.Context, peer *actors.PeerInfo, m *Join)
 	c := m.GetCandidate()
 	b.askStatus(ctx, func(status *consensus.Status) {
 		members := slices.Concat(status.GetVoters(), status.GetLearners())
+		if m.GetClient() {
+			b.addClient(ctx, peer, m, members)
+			return
+		}
 		if hasReplica(members, c.peer().GetReplica()) {
 			b.admit(ctx, c, members, status.GetCommit(), nil)
 			return

@@ -76,10 +76,12 @@ func (r *Ring) latest() *memberRing {
 	return next
 }
 
-// areUp reports whether the members that are up in one view are up in another too.
+func takesKeys(m *membership.Member) bool { return m.Up() && !m.IsClient() }
+
+// areUp reports whether the members that take keys in one view do so in another too.
 func areUp(of, in membership.View) bool {
 	for id, m := range of {
-		if m.Up() && !in[id].Up() {
+		if takesKeys(m) && !takesKeys(in[id]) {
 			return false
 		}
 	}
@@ -89,7 +91,7 @@ func areUp(of, in membership.View) bool {
 func (r *Ring) build(members membership.View) *ring.Snapshot {
 	var nodes []ring.Node
 	for id, m := range members {
-		if m.Up() {
+		if takesKeys(m) {
 			nodes = append(nodes, ring.Node{Name: strconv.FormatUint(id, 10), Weight: 1})
 		}
 	}

@@ -44,12 +44,13 @@ func (Metadata) Keys(res any, err error) (keys []string, more bool, _ error) {
 }
 
 // Registration implements [joining.Registry].
-func (Metadata) Registration(earlier joining.RegisteredNode, replica *consensus.Peer, process *actors.PeerInfo, featureLevel uint32) proto.Message {
+func (Metadata) Registration(earlier joining.RegisteredNode, replica *consensus.Peer, process *actors.PeerInfo, request *joining.Join) proto.Message {
 	n := &metadata.Node{}
 	if record, ok := earlier.(*metadata.Node); ok {
 		n = proto.CloneOf(record) // with its kinds, so that their replicas stay
 	}
 	n.NodeId, n.Replica, n.Address = replica.GetNodeId(), replica.GetReplica(), replica.GetAddress()
-	n.Generation, n.Name, n.FeatureLevel = process.Generation, process.Name, featureLevel
+	n.Generation, n.Name, n.FeatureLevel = process.Generation, process.Name, request.GetFeatureLevel()
+	n.Client = request.GetClient()
 	return metadata.Registration(n)
 }
