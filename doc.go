@@ -38,6 +38,7 @@
 //     [github.com/hupe1980/rivven-cluster/remote/certs] creates its certificates.
 //
 // A few apps also need these:
+//   - [github.com/hupe1980/rivven-cluster/node/grains] runs the generated grains of protoactor's cluster.
 //   - [github.com/hupe1980/rivven-cluster/node/recovery] backs up and restores a cluster, and
 //     [github.com/hupe1980/rivven-cluster/node/s3] keeps the backups in S3.
 //   - [github.com/hupe1980/rivven-cluster/ringactor/topiclog/storage] lets you store logs in your own format, which

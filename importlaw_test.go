@@ -67,7 +67,7 @@ var seams = []rule{
 	{"the network lies behind transports", "ours !remote/internal/quictransport", "github.com/quic-go/..."},
 	{
 		"the rest of protoactor-go has clocks and goroutines that the simulator can't replace",
-		"ours !node/examples/feeds",
+		"ours !node/examples/feeds !node/grains",
 		`github.com/asynkron/protoactor-go/...
 		 !github.com/asynkron/protoactor-go/actor !github.com/asynkron/protoactor-go/ctxext
 		 !github.com/asynkron/protoactor-go/eventstream !github.com/asynkron/protoactor-go/extensions`,
@@ -103,6 +103,7 @@ var lean = []rule{
 	},
 	{"the tests of every package use them", "testkit/world internal/fortests/await", "ours !actors !internal/pacing/..."},
 	{"the kit simulates nodes, not the command line", "testkit/...", "node/cli/..."},
+	{"only apps with generated grains link gRPC", "ours !node/grains", "node/grains google.golang.org/grpc/..."},
 	{"only tests use it", "ours", "node/internal/kafka/kafkatest"},
 	{
 		"a program that uses one subsystem links no command line, exporter or client of S3",

@@ -1,3 +1,4 @@
+// Package grains_test compares ordinary actors with the grains of protoactor's cluster.
 package grains_test
 
 import (
