@@ -113,6 +113,8 @@ func (r *root) Receive(ctx actor.Context) {
 		ctx.Forward(r.pid(repair.Name))
 	case *wiping.News:
 		r.tellWiper(ctx)
+	case *GetRedundancy:
+		r.reportRedundancy(ctx)
 	case *GetDiagnosis:
 		r.diagnose(ctx)
 	case *Get:

@@ -76,7 +76,7 @@ func (s *supervised) receive(ctx actor.Context) {
 		}
 	case *actor.Stopped:
 		s.close()
-	case *Get, *Drain, *GetDiagnosis, *ReadBackup, *Repair: // the app's requests are for whichever node runs
+	case *Get, *Drain, *GetDiagnosis, *GetRedundancy, *ReadBackup, *Repair: // the app's requests are for whichever node runs
 		if s.discarding {
 			ctx.Forward(ctx.Self())
 		} else {

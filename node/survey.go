@@ -6,6 +6,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/health/checkup"
 	"github.com/hupe1980/rivven-cluster/node/internal/health/survey"
 )
@@ -15,6 +16,10 @@ import (
 // without the warning about the node's certificate. It may take some seconds if nodes are down.
 // Its findings may quote keys and the errors of handlers, like those for an admin.
 type GetDiagnosis struct{}
+
+// GetRedundancy asks the root actor whether all groups and topics have the replicas that they should have, which is what
+// "rivven-node wait" waits for. The answer is a *client.Redundancy.
+type GetRedundancy struct{}
 
 const diagnosisTimeout = time.Minute
 
@@ -61,5 +66,16 @@ func (r *root) diagnose(ctx actor.Context) {
 			diagnosis = view.Revealing(func(string) bool { return true }).Diagnosis("")
 		}
 		ctx.Respond(&diagnosis)
+	})
+}
+
+func (r *root) reportRedundancy(ctx actor.Context) {
+	actors.Ask(ctx, r.pid(actors.NameHealth), &survey.GetView{}, diagnosisTimeout, func(res any, err error) {
+		if view, ok := res.(*survey.View); ok {
+			ctx.Respond(view.Redundancy())
+			return
+		}
+		unknown := survey.Unobserved(r.node.cfg.ID, err).Findings[0].Message
+		ctx.Respond(&client.Redundancy{Missing: unknown, MissingOnRunningNodes: unknown})
 	})
 }

@@ -5,6 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/node"
+	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
@@ -13,6 +16,8 @@ const (
 	stopGrace = 30 * time.Second
 	// rolloutPause lies between two nodes. It is long enough for an outage that has waited to begin.
 	rolloutPause = 200 * time.Millisecond
+	// redundancyWithin is how long a deployment waits for the replicas of a node that has started.
+	redundancyWithin = 15 * time.Second
 )
 
 // extraDrainOf returns what kinds add to the default timeout of a drain, as [node.Drain] describes. The kit's own drains
@@ -39,8 +44,8 @@ var rolloutRounds = []struct {
 	isNext bool
 }{{"restarts with the next version", true}, {"is rolled back", false}, {"restarts with the next version again", true}}
 
-// appRollout deploys [App.Next] as people do. It drains a node, starts it again, and waits until it is ready before it goes
-// on. Outages hold it up, so it may go on after the other faults.
+// appRollout deploys [App.Next] as people do. It drains a node, starts it again, and waits like "rivven-node wait" before it
+// goes on. Outages hold it up, so it may go on after the other faults.
 type appRollout struct {
 	app *appRun
 	// steps has the nodes that are still to be replaced, beginning with the present one.
@@ -129,8 +134,26 @@ func (r *appRollout) proceed() {
 			if !n.Up() || n.host.Life() == life { // otherwise a fault has restarted it meanwhile
 				n.Restart()
 			}
-			r.when(func() bool { return n.isReady() && AllSeeEachOther(w.View()) == nil }, r.finishStep)
+			r.when(func() bool { return n.isReady() && AllSeeEachOther(w.View()) == nil }, func() {
+				r.awaitRedundancy(n, w.Now()+redundancyWithin)
+			})
 		})
+	})
+}
+
+// awaitRedundancy ends a step when its node says that all replicas have caught up. A fault may keep it from that.
+func (r *appRollout) awaitRedundancy(n *Node, until time.Duration) {
+	w := r.app.world
+	if w.scenario.noWaits || w.Now() >= until || !n.Up() {
+		r.finishStep()
+		return
+	}
+	n.Request(actors.NameNode, &node.GetRedundancy{}, until-w.Now(), func(answer any, _ error) {
+		if redundancy, ok := answer.(*client.Redundancy); ok && redundancy.MissingOnRunningNodes == "" {
+			r.finishStep()
+			return
+		}
+		w.After(rolloutPause, func() { r.awaitRedundancy(n, until) })
 	})
 }
 

@@ -9,6 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
 	"github.com/hupe1980/rivven-cluster/internal/testhooks/boundary"
@@ -74,6 +77,25 @@ func wantReport(t *testing.T, name string, r result, text string) {
 	t.Helper()
 	if (r.failure == nil) != (text == "") || !strings.Contains(r.report, text) {
 		t.Errorf("%s: want %q, got the report %q", name, text, r.report)
+	}
+}
+
+func TestReportShowsTheSendsAndMovesOfAnOrdinaryActor(t *testing.T) {
+	meter := ringactor.Actors("meter", actor.PropsFromFunc(func(actor.Context) {}))
+	app := App{Kinds: []ringactor.Kind{meter}, Next: []ringactor.Kind{meter}, Clients: 1}
+	app.Client = func(context.Context, *Caller) error { return nil }
+	app.Prepare = func(_ context.Context, c *Caller) error {
+		for i := range 20 {
+			c.System().Root.Send(meter.PID("a"), wrapperspb.String(fmt.Sprint("reading ", i)))
+		}
+		return nil
+	}
+	app.Check = func(context.Context, *Caller) error { return errors.New("readings are lost") }
+	s := AppScenario(func(*World) App { return app })
+	s.For, s.Chaos = 4*time.Second, Plan{}
+	r := runSeed(t, 1, s, runOptions{})
+	for _, want := range []string{"meter/a  starts on node", `"reading 19") (the last of 20)`, ", because it moves"} {
+		wantReport(t, "a lost state", r, want)
 	}
 }
 

@@ -30,6 +30,7 @@ type savedPlan struct {
 	Far       bool    `json:"far,omitempty"`        // its round trips are up to a third of the election timeout
 	Bubble    bool    `json:"bubble,omitempty"`     // the seed has run in a bubble
 	Drains    bool    `json:"drains,omitempty"`     // its App is deployed with drains, and has clients for them and for outages
+	Waits     bool    `json:"waits,omitempty"`      // its deployments wait for the replicas of each node
 	Invariant string  `json:"invariant"`
 	Message   string  `json:"message"`
 	Faults    []Fault `json:"faults"`
@@ -82,7 +83,7 @@ func explain(t *testing.T, s Scenario, r result) string {
 	f := shrunk.failure
 	path := save(t, savedPlan{
 		Test: t.Name(), Seed: r.seed, Vary: r.vary, LowLimits: r.lowLimits, Extended: r.extended, Rewinds: r.rewinds,
-		Distant: r.distant, Far: r.far, Bubble: r.inBubble, Drains: r.drains,
+		Distant: r.distant, Far: r.far, Bubble: r.inBubble, Drains: r.drains, Waits: r.waits,
 		Invariant: f.Invariant, Message: f.Message, Faults: shrunk.injected,
 	}, shrunk.log)
 	flags := fmt.Sprintf("-testkit.seed=%d -testkit.seeds=1", r.seed)
@@ -228,6 +229,7 @@ func replay(t *testing.T, s Scenario, files ...string) {
 		return runSeed(t, p.Seed, s, runOptions{
 			faults: append([]Fault{}, p.Faults...), vary: p.Vary, usualLimits: !p.LowLimits, basic: !p.Extended,
 			noRewinds: !p.Rewinds, nearby: !p.Distant, notFar: !p.Far, bubble: p.Bubble, noDrains: !p.Drains,
+			noWaits: !p.Waits,
 		})
 	}
 	for r := range inOrder(t, s.workers(), len(plans), func() bool { return true }, run) {

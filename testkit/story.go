@@ -149,11 +149,15 @@ func mentions(text, name string) bool {
 }
 
 // about selects the faults, the lines of the named actors, and the requests of the callers that the message names or
-// that have met a fault. If no actor is named, those that have met a fault take their place.
+// that have met a fault. If no actor is named, those that have met a fault take their place, and as an example the first
+// that may have lost something.
 func (s *story) about(message string, named []boundary.Actor) []storyLine {
 	actors, callers := map[boundary.Actor]bool{{}: true}, map[string]bool{}
 	for _, a := range named {
 		actors[a] = true
+	}
+	if i := slices.IndexFunc(s.lines, func(line storyLine) bool { return line.MayLose }); i >= 0 && len(named) == 0 {
+		actors[s.lines[i].Actor] = true
 	}
 	for _, line := range s.lines {
 		if line.IsFault && len(named) == 0 {
@@ -163,7 +167,9 @@ func (s *story) about(message string, named []boundary.Actor) []storyLine {
 			callers[line.Caller] = true
 		}
 	}
-	selected := slices.DeleteFunc(withoutPolls(s.lines), func(line storyLine) bool { return !line.IsFault && !actors[line.Actor] && !callers[line.Caller] })
+	selected := slices.DeleteFunc(withoutRoutine(withoutPolls(s.lines)), func(line storyLine) bool {
+		return !line.IsFault && !actors[line.Actor] && !callers[line.Caller]
+	})
 	if len(named) > 0 && len(selected) > reportedLines { // the run may not have been shrunk
 		others := 0
 		selected = slices.DeleteFunc(selected, func(line storyLine) bool {

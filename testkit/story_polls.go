@@ -61,3 +61,29 @@ func foldLast(lines []storyLine, polls []exchange) {
 	counted.Text += fmt.Sprintf(" (%d times so far)", len(polls))
 	lines[last.request].Line = &counted
 }
+
+// withoutRoutine shortens each series of sends, or of dead letters, to its first and its last line. Any other line of
+// the same actor ends a series. It changes the slice.
+func withoutRoutine(lines []storyLine) []storyLine {
+	type series struct {
+		last, length int
+		mayLose      bool
+	}
+	open := map[boundary.Actor]series{}
+	for i, line := range lines {
+		s := open[line.Actor]
+		switch {
+		case !line.IsRoutine:
+			delete(open, line.Actor)
+			continue
+		case s.mayLose != line.MayLose:
+			s.length = 0
+		case s.length >= 2:
+			counted := *line.Line
+			counted.Text += fmt.Sprintf(" (the last of %d)", s.length+1)
+			lines[s.last].Line, lines[i].Line = nil, &counted
+		}
+		open[line.Actor] = series{i, s.length + 1, line.MayLose}
+	}
+	return slices.DeleteFunc(lines, func(line storyLine) bool { return line.Line == nil })
+}

@@ -103,6 +103,7 @@ type Scenario struct {
 	machine      *Machine         // nil unless MachineScenario has made it
 	deploysLast  bool             // the saved plan of an App lacks the rollout
 	noDrains     bool             // a saved plan rules out drains in deployments
+	noWaits      bool             // a saved plan rules out that deployments wait for replicas
 	notesCrashes bool             // the nodes have crash notes, and so set work aside
 	endsAtRest   bool             // see checks.checkRest
 	basic        bool             // a saved plan rules out an extended world

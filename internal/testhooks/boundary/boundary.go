@@ -82,6 +82,10 @@ type Line struct {
 	IsAnswer bool
 	// Unconfirmed is set for a turn until its leader sees it committed.
 	Unconfirmed bool
+	// IsRoutine says that a report shows only the first and the last of such lines that follow each other.
+	IsRoutine bool
+	// MayLose marks a dead letter, and the end of an ordinary actor with all that it hasn't saved.
+	MayLose bool
 }
 
 // Listens reports whether the test wants lines. t may be nil.

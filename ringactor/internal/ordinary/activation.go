@@ -81,6 +81,8 @@ func (a *activation) stopReason() StopReason {
 type activation struct {
 	// The actor's own goroutine may use these fields.
 	identity    Identity
+	node        uint64
+	test        *boundary.Test // nil outside of simulations, and for the runtime's own actors
 	env         actors.Env
 	mailbox     *mailbox
 	answers     *returnAddress
@@ -149,6 +151,8 @@ func (ks *keyTable) activate(ctx actor.Context, k *key) (err error) {
 	}()
 	a := &activation{
 		identity:    Identity{Kind: ks.id.Kind, Partition: ks.id.Partition, Key: k.name, Token: ks.tenure.token},
+		node:        ks.tenure.node,
+		test:        ks.test,
 		env:         ks.env,
 		mailbox:     &k.mailbox,
 		answers:     ks.answers,
@@ -256,6 +260,7 @@ func (a *activation) take() any {
 		a.refuse(m, failed(partition.CodeInvalid, "the node of the actor can't decode the message: %.*s", maxTextBytes, err.Error()))
 		return nil
 	}
+	a.tellSend(m)
 	a.origin = origin{m, m.content, m.headers}
 	m.content = content{}
 	m.begun.Store(true)
@@ -314,6 +319,7 @@ func (c *activationContext) lifecycle(next actor.ReceiverFunc) actor.ReceiverFun
 		defer c.of.stopIfHalted()
 		switch envelope.Message.(type) {
 		case *actor.Started:
+			c.of.tellStart()
 			c.of.ending.Store(false)
 			defer c.of.run.Acquit()
 			next(ctx, envelope)
@@ -325,6 +331,7 @@ func (c *activationContext) lifecycle(next actor.ReceiverFunc) actor.ReceiverFun
 			c.of.limitStop(envelope.Message)
 			switch envelope.Message.(type) {
 			case *actor.Stopping:
+				c.of.tellStop()
 				c.returnStash()
 			case *actor.Stopped:
 				defer c.dropStash()

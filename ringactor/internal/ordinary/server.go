@@ -15,6 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/messages/vitals"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 	"github.com/hupe1980/rivven-cluster/internal/process/crashes"
+	"github.com/hupe1980/rivven-cluster/internal/testhooks/boundary"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -58,6 +59,7 @@ type site struct {
 	warnings backoff.LogLimit
 	metrics  instruments
 	crashes  *crashes.Guard // may be nil
+	test     *boundary.Test // may be nil
 }
 
 func newServer(h *Host, id partition.Group, byNode map[uint64]*session) *server {
@@ -199,6 +201,7 @@ func (s *server) start(ctx actor.Context) {
 	s.env = sys.Env()
 	if !s.host.settings.OfRuntime {
 		s.crashes = crashes.Of(ctx.ActorSystem())
+		s.test = boundary.TestOf(ctx.ActorSystem())
 	}
 	s.log = sys.Log().Named("ordinary").With(zap.String("group", s.name))
 	s.metrics = newInstruments(sys.Metrics(), s.id.Kind)

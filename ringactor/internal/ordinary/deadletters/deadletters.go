@@ -11,6 +11,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/testhooks/boundary"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
@@ -18,6 +19,10 @@ import (
 // [partition.DeadLetter] with the reason. Subscribers run in the caller's turn, so their panics are only logged.
 func Publish(system *actor.ActorSystem, kind, key string, message any, why *partition.Failed) {
 	letter := &partition.DeadLetter{Kind: kind, Key: key, Message: message, Err: why.AsError()}
+	if test := boundary.TestOf(system); test.Listens() {
+		line := boundary.Line{Actor: boundary.Actor{Kind: kind, Key: key}, IsRoutine: true, MayLose: true}
+		test.Tell(line, "a send becomes a dead letter: %s", why.GetMessage())
+	}
 	publish(system, actor.NewPID(actors.KindAddressPrefix+kind, key), letter)
 }
 
