@@ -23,6 +23,11 @@ func Inspect(ctx context.Context, n Node, kind string) (kindadmin.Kind, error) {
 // InspectedKind is the result of [Inspect], and may change with it. Apps don't need it.
 type InspectedKind = kindadmin.Kind
 
+// InspectActors is [Inspect] for a kind of ordinary actors.
+func InspectActors(ctx context.Context, n Node, kind string) (kindadmin.Actors, error) {
+	return kindadmin.OpenActors(ctx, n.System(), kind)
+}
+
 // InspectLimits is [Inspect] for the cluster's limits.
 func InspectLimits(n Node) kindadmin.Limits { return kindadmin.Limits{System: n.System()} }
 

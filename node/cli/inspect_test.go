@@ -107,3 +107,27 @@ func TestCommandsLookIntoAKind(t *testing.T) {
 	expect("stats order", 0, "need a token with --read-states")
 	expect("get order plain", 7, "--read-states")
 }
+
+func TestCommandsShowOrdinaryActors(t *testing.T) {
+	shop := shoptest.StartWithKind(t, shoptest.Rooms)
+	t.Setenv("RIVVEN_SERVER", shop.AdminAddress())
+	t.Setenv("RIVVEN_TOKEN", shoptest.AdminToken)
+	shop.Enter("lobby", "lounge", "o\x1b[2J")
+	for _, c := range []struct {
+		line, want string
+		exit       int
+	}{
+		{"get room kitchen", `key "kitchen" of kind room is not active`, 3},
+		{"get room lobby", `KEY +PARTITION +NODE .*\nlobby +\d +1 `, 0},
+		{"keys room", `\nlobby .*\nlounge .*\n[^\x1b\n]*\n$`, 0},
+		{"keys room lo --limit 1", `\nlobby .*\nmore keys follow`, 0},
+		{"keys room lo --after lobby", `WAITING\nlounge .*\n$`, 0},
+		{"stats room", `\nall +- +3 `, 0},
+		{"history room lobby", "ordinary actors", 2},
+	} {
+		stdout, stderr, exit := run(t, strings.Fields("kinds "+c.line)...)
+		if exit != c.exit || !regexp.MustCompile(c.want).MatchString(stdout+stderr) {
+			t.Errorf("%s: exit code %d:\n%s%s", c.line, exit, stdout, stderr)
+		}
+	}
+}

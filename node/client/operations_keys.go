@@ -44,6 +44,35 @@ func (operations) ListKeys() (op operation.Of[none, *Keys]) {
 	return op
 }
 
+func (operations) GetActorStats() (op operation.Of[none, *ActorStats]) {
+	op.Spec = declare(spec{
+		Route:       "GET /v1/kinds/{name}/actors/stats",
+		Needs:       operation.DescribeKind,
+		Summary:     "The node and the figures of each partition of a kind of ordinary actors.",
+		Description: "It starts no actor.",
+		Parameters:  []parameter{kindParam},
+		Answer:      "The figures of the partitions that answer within three seconds.",
+		Errors:      []int{404},
+	})
+	return op
+}
+
+func (operations) ListActiveKeys() (op operation.Of[none, *ActiveKeys]) {
+	op.Spec = declare(spec{
+		Route:       "GET /v1/kinds/{name}/actors/keys",
+		Needs:       operation.ReadStates,
+		Summary:     "List the keys that have an ordinary actor or waiting messages.",
+		Description: "Needs the permission to read states, and is audited. It starts no actor.",
+		Parameters: []parameter{
+			kindParam, keyPrefixParam, afterKeyParam, limitParam,
+			{Name: "key", Limits: "minLength=1,maxLength=1024", Description: "Only the actor that gets the messages to this key."},
+		},
+		Answer: "A page, by default of up to 100 keys.",
+		Errors: []int{404},
+	})
+	return op
+}
+
 func (operations) GetKey() (op operation.Of[none, *Key]) {
 	op.Spec = declare(spec{
 		Route:       "GET /v1/kinds/{name}/keys/{key}",

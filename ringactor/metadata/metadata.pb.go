@@ -1116,7 +1116,9 @@ type KindPartition struct {
 	// The kind's former owners may have messages for the partition.
 	Inherits bool `protobuf:"varint,18,opt,name=inherits,proto3" json:"inherits,omitempty"`
 	// The owner's program stores and fences by key.
-	Resizable     bool `protobuf:"varint,19,opt,name=resizable,proto3" json:"resizable,omitempty"`
+	Resizable bool `protobuf:"varint,19,opt,name=resizable,proto3" json:"resizable,omitempty"`
+	// Feature level 14. How many owners the partition has had, one after the other.
+	OwnerCount    uint64 `protobuf:"varint,20,opt,name=owner_count,json=ownerCount,proto3" json:"owner_count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1282,6 +1284,13 @@ func (x *KindPartition) GetResizable() bool {
 		return x.Resizable
 	}
 	return false
+}
+
+func (x *KindPartition) GetOwnerCount() uint64 {
+	if x != nil {
+		return x.OwnerCount
+	}
+	return 0
 }
 
 type KindReplica struct {
@@ -5106,7 +5115,7 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\rformer_owners\x18\r \x03(\v2\x1f.rivven.metadata.v1.FormerOwnerR\fformerOwners\"A\n" +
 	"\vFormerOwner\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12\x19\n" +
-	"\bgroup_id\x18\x02 \x01(\x04R\agroupId\"\xf5\x04\n" +
+	"\bgroup_id\x18\x02 \x01(\x04R\agroupId\"\x96\x05\n" +
 	"\rKindPartition\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x18\n" +
@@ -5128,7 +5137,9 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\rhandover_node\x18\x10 \x01(\x04R\fhandoverNode\x12%\n" +
 	"\x0ehandover_token\x18\x11 \x01(\x04R\rhandoverToken\x12\x1a\n" +
 	"\binherits\x18\x12 \x01(\bR\binherits\x12\x1c\n" +
-	"\tresizable\x18\x13 \x01(\bR\tresizable\"@\n" +
+	"\tresizable\x18\x13 \x01(\bR\tresizable\x12\x1f\n" +
+	"\vowner_count\x18\x14 \x01(\x04R\n" +
+	"ownerCount\"@\n" +
 	"\vKindReplica\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12\x18\n" +
 	"\areplica\x18\x02 \x01(\x04R\areplica\"g\n" +

@@ -38,6 +38,9 @@ func (s *transition) issueToken(c *IssueToken) (proto.Message, error) {
 	if k.Type == KindPerPartition || len(issued.Predecessors) > 0 || p.Resizable {
 		issued.Partitions = k.Partitions
 	}
+	if p.OwnerCount > 0 {
+		issued.Owner, issued.OwnerCount = p.Owner, p.OwnerCount
+	}
 	return issued, nil
 }
 
@@ -79,6 +82,9 @@ func (s *transition) recordOwner(c *RecordOwner) (proto.Message, error) {
 	p := proto.CloneOf(old)
 	p.Owner, p.OwnerToken = c.NodeId, c.Token
 	p.Resizable = c.Resizable
+	if c.Counts && (old.Owner != c.NodeId || old.OwnerCount == 0) {
+		p.OwnerCount++
+	}
 	switch {
 	case c.HandsOver:
 		p.HandoverNode, p.HandoverToken = c.NodeId, c.Token

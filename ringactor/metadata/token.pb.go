@@ -85,7 +85,10 @@ type TokenIssued struct {
 	// each, there are predecessors, or the recorded owner is resizable.
 	Partitions uint32 `protobuf:"varint,2,opt,name=partitions,proto3" json:"partitions,omitempty"`
 	// Feature level 13. The servers that may still run actors or hold messages for keys of the partition.
-	Predecessors  []*Predecessor `protobuf:"bytes,3,rep,name=predecessors,proto3" json:"predecessors,omitempty"`
+	Predecessors []*Predecessor `protobuf:"bytes,3,rep,name=predecessors,proto3" json:"predecessors,omitempty"`
+	// Feature level 14. Those of the KindPartition, if its owners are counted.
+	Owner         uint64 `protobuf:"varint,4,opt,name=owner,proto3" json:"owner,omitempty"`
+	OwnerCount    uint64 `protobuf:"varint,5,opt,name=owner_count,json=ownerCount,proto3" json:"owner_count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -139,6 +142,20 @@ func (x *TokenIssued) GetPredecessors() []*Predecessor {
 		return x.Predecessors
 	}
 	return nil
+}
+
+func (x *TokenIssued) GetOwner() uint64 {
+	if x != nil {
+		return x.Owner
+	}
+	return 0
+}
+
+func (x *TokenIssued) GetOwnerCount() uint64 {
+	if x != nil {
+		return x.OwnerCount
+	}
+	return 0
 }
 
 type Predecessor struct {
@@ -227,7 +244,9 @@ type RecordOwner struct {
 	// The node needs nothing more from its predecessors, and no later leader may ask them.
 	HasInherited bool `protobuf:"varint,5,opt,name=has_inherited,json=hasInherited,proto3" json:"has_inherited,omitempty"`
 	// The node's program stores and fences by key.
-	Resizable     bool `protobuf:"varint,6,opt,name=resizable,proto3" json:"resizable,omitempty"`
+	Resizable bool `protobuf:"varint,6,opt,name=resizable,proto3" json:"resizable,omitempty"`
+	// Feature level 14. Another node than the last one raises the partition's owner_count.
+	Counts        bool `protobuf:"varint,7,opt,name=counts,proto3" json:"counts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -304,6 +323,13 @@ func (x *RecordOwner) GetResizable() bool {
 	return false
 }
 
+func (x *RecordOwner) GetCounts() bool {
+	if x != nil {
+		return x.Counts
+	}
+	return false
+}
+
 // ResizeKind replaces all partitions of a kind of ordinary actors by another number of new ones. It is refused unless
 // all owners are resizable, and while a partition is being handed over. Feature level 13.
 type ResizeKind struct {
@@ -374,20 +400,23 @@ const file_ringactor_metadata_token_proto_rawDesc = "" +
 	"\n" +
 	"IssueToken\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x124\n" +
-	"\x05epoch\x18\x02 \x01(\v2\x1e.rivven.metadata.v1.BeginEpochR\x05epoch\"\x88\x01\n" +
+	"\x05epoch\x18\x02 \x01(\v2\x1e.rivven.metadata.v1.BeginEpochR\x05epoch\"\xbf\x01\n" +
 	"\vTokenIssued\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\x04R\x05token\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x02 \x01(\rR\n" +
 	"partitions\x12C\n" +
-	"\fpredecessors\x18\x03 \x03(\v2\x1f.rivven.metadata.v1.PredecessorR\fpredecessors\"v\n" +
+	"\fpredecessors\x18\x03 \x03(\v2\x1f.rivven.metadata.v1.PredecessorR\fpredecessors\x12\x14\n" +
+	"\x05owner\x18\x04 \x01(\x04R\x05owner\x12\x1f\n" +
+	"\vowner_count\x18\x05 \x01(\x04R\n" +
+	"ownerCount\"v\n" +
 	"\vPredecessor\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x14\n" +
 	"\x05group\x18\x03 \x01(\tR\x05group\x12\x1e\n" +
 	"\n" +
 	"successors\x18\x04 \x01(\rR\n" +
-	"successors\"\xb4\x01\n" +
+	"successors\"\xcc\x01\n" +
 	"\vRecordOwner\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\x04R\x06nodeId\x12\x14\n" +
@@ -395,7 +424,8 @@ const file_ringactor_metadata_token_proto_rawDesc = "" +
 	"\n" +
 	"hands_over\x18\x04 \x01(\bR\thandsOver\x12#\n" +
 	"\rhas_inherited\x18\x05 \x01(\bR\fhasInherited\x12\x1c\n" +
-	"\tresizable\x18\x06 \x01(\bR\tresizable\"P\n" +
+	"\tresizable\x18\x06 \x01(\bR\tresizable\x12\x16\n" +
+	"\x06counts\x18\a \x01(\bR\x06counts\"P\n" +
 	"\n" +
 	"ResizeKind\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +

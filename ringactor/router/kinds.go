@@ -98,12 +98,16 @@ func (k *kindRoute) destination(q *request) (destination, *partition.Failed) {
 		return nil, failed(partition.CodeTooLarge, "the headers of a message to kind %q have %d bytes: want at most %d",
 			k.name, q.headers.Bytes(), protocol.MaxHeaderBytes)
 	}
-	index := q.index
+	index, key := q.index, q.key
+	if q.ofRuntime != nil {
+		key = q.ofRuntime.OwnerOf
+	}
 	switch {
+	case key == "":
 	case k.kind.GetType() == metadata.KindPerPartition:
-		index = keymap.PartitionOrNumberOf(q.key, k.kind.GetPartitions())
-	case q.key != "":
-		index = k.layout.Of(q.key)
+		index = keymap.PartitionOrNumberOf(key, k.kind.GetPartitions())
+	default:
+		index = k.layout.Of(key)
 	}
 	if index >= k.kind.GetPartitions() && k.r.table.KindPartition(k.name, index) == nil {
 		if q.ofRuntime != nil { // its sender knows of a split that is on its way here

@@ -5,6 +5,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/watch"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/ordinary/pubsub"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
@@ -44,11 +45,15 @@ func newPull(kind, key string, m watch.Next, progress bool) (*watch.Pull, *parti
 // acceptOfRuntime answers a request of the runtime that needs no partition, or can't have the one
 // it means. It reports whether it has.
 func (k *kindRoute) acceptOfRuntime(ctx actor.Context, q *request) bool {
-	known := k.layout
+	known, isOrdinary := k.layout, k.kind.GetType().IsOrdinary()
 	switch {
-	case k.kind.GetType().IsOrdinary():
+	case isOrdinary && !q.ofRuntime.OfOrdinary:
 		k.r.finish(ctx, q, failed(partition.CodeInvalid, "kind %q has ordinary actors, which store no keys or events", k.name))
-	case k.kind.GetType() != metadata.KindDurable:
+	case !isOrdinary && q.ofRuntime.OfOrdinary:
+		k.r.finish(ctx, q, failed(partition.CodeInvalid, "kind %q has no ordinary actors", k.name))
+	case isOrdinary && k.r.level < featurelevel.ActorFigures:
+		k.r.finish(ctx, q, failed(partition.CodeUnavailable, "the actors of kind %q can be shown once all nodes are upgraded", k.name))
+	case !isOrdinary && k.kind.GetType() != metadata.KindDurable:
 		k.r.finish(ctx, q, failed(partition.CodeInvalid, "kind %q is a replicated state machine, which has no keys or events", k.name))
 	case q.ofRuntime.Request == nil:
 		if q.sender != nil {

@@ -34,7 +34,7 @@ func TestInheritedMessageAboveTheLimitLeavesNoKey(t *testing.T) {
 		}
 		s := newServer(host, partition.Group{Kind: "meter"}, nil)
 		s.env = sys.Env()
-		s.metrics = newInstruments(sys.Metrics(), "meter")
+		s.metrics = newInstruments(sys.Metrics(), "meter", &s.keys.figures.deadLetters)
 		s.keys.answers = newReturnAddress(ctx)
 		s.tenure.serving = true
 		s.tenure.token = 1

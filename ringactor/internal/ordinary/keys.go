@@ -40,6 +40,7 @@ type keyTable struct {
 	blocked    int            // how many actors the status shows as blocked
 	stopTimers []actors.Timer // leave the actors behind that keep the server from stopping
 
+	figures      figures
 	overload     overloadreport.Report
 	streak       streak
 	anyStarted   atomic.Bool // an actor has started since the streak was last reviewed
@@ -142,6 +143,8 @@ func (ks *keyTable) use(k *key, now time.Duration) {
 // deliver puts a message into the mailbox of a key, or returns why it can't.
 func (ks *keyTable) deliver(ctx actor.Context, m *message, now time.Duration) *partition.Failed {
 	switch {
+	case m.name == "" && m.deadline != 0:
+		return ks.inspect(m, now)
 	case ks.host.settings.Props == nil:
 		return failed(partition.CodeInvalid, "kind %q runs a function, which takes no messages", ks.id.Kind)
 	case m.content.typeURL == "" || m.name == "" || len(m.name) > durable.MaxKey:
@@ -175,6 +178,7 @@ func (ks *keyTable) deliver(ctx actor.Context, m *message, now time.Duration) *p
 	}
 	k.mailbox.push(m)
 	ks.metrics.delivered.Add(1)
+	ks.figures.messages++
 	ks.use(k, now)
 	ks.sweepAlarm.Set(ctx, now+sweepInterval, &sweepDue{})
 	if a := k.activation; a == nil {
@@ -381,6 +385,7 @@ func (ks *keyTable) dropAll(why string) {
 
 // review updates what the status says of the actors.
 func (ks *keyTable) review(system *actor.ActorSystem) {
+	ks.figures.review(ks.env.Boot())
 	ks.reviewStreak(system)
 	ks.reviewBlocked(system)
 	ks.overload.Review(system, ks.id, "spread them over more actors and nodes")

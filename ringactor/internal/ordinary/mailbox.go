@@ -84,6 +84,12 @@ func (b *mailbox) size() (count, bytes int) {
 	return len(b.waiting), b.bytes
 }
 
+func (b *mailbox) length() uint64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return uint64(len(b.waiting))
+}
+
 type load struct{ count, bytes int }
 
 // loads returns the size of the messages that count towards the limits, and of the others.

@@ -1,6 +1,8 @@
 package ordinary
 
 import (
+	"sync/atomic"
+
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reports/limitreport"
 )
@@ -14,8 +16,9 @@ type instruments struct {
 	tokens, tokenFailures      actors.Counter
 }
 
-func newInstruments(m actors.Metrics, kind string) instruments {
-	return instruments{
+// newInstruments also counts the messages that are refused or dropped in deadLetters.
+func newInstruments(m actors.Metrics, kind string, deadLetters *atomic.Uint64) instruments {
+	all := instruments{
 		running:       m.Gauge("rivven_ordinary_actors", "Ordinary actors and singletons that run on this node, by kind.", "kind", kind),
 		waitingBytes:  m.Gauge("rivven_ordinary_mailbox_bytes", "Memory of the messages that wait for ordinary actors, by kind.", "kind", kind),
 		started:       m.Counter("rivven_ordinary_starts_total", "Starts of ordinary actors and singletons, by kind.", "kind", kind),
@@ -29,4 +32,8 @@ func newInstruments(m actors.Metrics, kind string) instruments {
 		fullMailbox:   limitreport.Counter(m, kind, "mailbox"),
 		longWait:      limitreport.Counter(m, kind, "wait"),
 	}
+	for _, counter := range []*actors.Counter{&all.dropped, &all.tooManyActors, &all.fullMailbox, &all.longWait} {
+		*counter = tallied{*counter, deadLetters}
+	}
+	return all
 }

@@ -204,7 +204,7 @@ func (s *server) start(ctx actor.Context) {
 		s.test = boundary.TestOf(ctx.ActorSystem())
 	}
 	s.log = sys.Log().Named("ordinary").With(zap.String("group", s.name))
-	s.metrics = newInstruments(sys.Metrics(), s.id.Kind)
+	s.metrics = newInstruments(sys.Metrics(), s.id.Kind, &s.keys.figures.deadLetters)
 	s.group = sys.NewLocalPID(actors.RaftName(s.name))
 	s.keys.answers = newReturnAddress(ctx)
 	vitals.PulsesOf(ctx.ActorSystem()).Add(s.name, &s.pulse)
@@ -249,6 +249,9 @@ func (s *server) onToken(ctx actor.Context, m *tokenConfirmed) {
 	})
 	isOwnPredecessor := len(predecessors) < len(m.issued.GetPredecessors())
 	s.handovers.resume(ctx, isOwnPredecessor)
+	if !s.tenure.serving {
+		s.keys.figures.reset(s.env.Boot())
+	}
 	s.tenure.begin(m)
 	s.crashes.Watch()
 	s.sessions.answerSearches(ctx)

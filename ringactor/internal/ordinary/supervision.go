@@ -91,6 +91,7 @@ func (ks *keyTable) onFalseStart(ctx actor.Context, k *key, a *activation) {
 func (ks *keyTable) onStartDue(ctx actor.Context, m *startDue) {
 	if k := m.key; k.pause == m && k.place != nil {
 		k.pause = nil
+		ks.figures.restarts++
 		ks.settle(ctx, k)
 	}
 }
@@ -103,6 +104,7 @@ func (ks *keyTable) onEnded(ctx actor.Context, k *key) {
 		ks.tenure.getToken(ctx, rerunPauses.At(k.reruns))
 		ks.startsIn(k, rerunPauses.At(k.reruns))
 		k.reruns++
+		ks.figures.restarts++
 		return
 	}
 	ks.settle(ctx, k)
@@ -147,6 +149,7 @@ func (ks *keyTable) onFailure(system *actor.ActorSystem, supervisor actor.Superv
 func (ks *keyTable) onRestartDue(m *restartDue) {
 	if a := m.activation; !a.stopped && ks.byActor[a.pid.GetId()] != nil {
 		a.suspended = false
+		ks.figures.restarts++
 		actors.Restart(ks.answers.system, a.pid)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/messages/handover"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -33,6 +34,7 @@ type tenure struct {
 	claimed uint64        // the last token that it has proposed as the owner's, which may be the next one
 	serving bool          // the server leads, has a token and takes requests
 	since   time.Duration // when it has begun to serve
+	moves   uint64        // how often the partition has changed its node
 
 	// partitions is how many the kind has. It is 0 until the metadata has said so: see [metadata.TokenIssued].
 	partitions        uint32
@@ -110,6 +112,9 @@ func (t *tenure) begin(m *tokenConfirmed) {
 	t.token = m.issued.GetToken()
 	t.partitions = m.issued.GetPartitions()
 	t.recordedResizable = m.recorded
+	if t.moves = m.issued.GetOwnerCount(); m.issued.GetOwner() == t.node {
+		t.moves--
+	}
 }
 
 // end stops serving, and gives up a token that is on its way.
@@ -220,6 +225,7 @@ func (t *tenure) ownerRecord(token uint64) *metadata.RecordOwner {
 		NodeId:    t.node,
 		Token:     token,
 		Resizable: t.host.isResizable(),
+		Counts:    t.host.level.Load() >= featurelevel.ActorFigures,
 	}
 }
 

@@ -1885,6 +1885,369 @@ func (x *KeyTurns) GetTurns() uint64 {
 	return 0
 }
 
+// GetActorStats asks the server of a partition of ordinary actors for its figures. The answer is ActorStats.
+// Feature level 14, like ListActors.
+type GetActorStats struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetActorStats) Reset() {
+	*x = GetActorStats{}
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetActorStats) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetActorStats) ProtoMessage() {}
+
+func (x *GetActorStats) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetActorStats.ProtoReflect.Descriptor instead.
+func (*GetActorStats) Descriptor() ([]byte, []int) {
+	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{25}
+}
+
+type ActorStats struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Node           uint64                 `protobuf:"varint,1,opt,name=node,proto3" json:"node,omitempty"`
+	Keys           uint64                 `protobuf:"varint,2,opt,name=keys,proto3" json:"keys,omitempty"`
+	Waiting        uint64                 `protobuf:"varint,3,opt,name=waiting,proto3" json:"waiting,omitempty"`
+	LongestMailbox uint64                 `protobuf:"varint,4,opt,name=longest_mailbox,json=longestMailbox,proto3" json:"longest_mailbox,omitempty"`
+	// Within the last span_ms.
+	Messages uint64 `protobuf:"varint,5,opt,name=messages,proto3" json:"messages,omitempty"`
+	SpanMs   int64  `protobuf:"varint,6,opt,name=span_ms,json=spanMs,proto3" json:"span_ms,omitempty"`
+	// Since the server has begun to serve.
+	Restarts      uint64 `protobuf:"varint,7,opt,name=restarts,proto3" json:"restarts,omitempty"`
+	DeadLetters   uint64 `protobuf:"varint,8,opt,name=dead_letters,json=deadLetters,proto3" json:"dead_letters,omitempty"`
+	Moves         uint64 `protobuf:"varint,9,opt,name=moves,proto3" json:"moves,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ActorStats) Reset() {
+	*x = ActorStats{}
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ActorStats) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ActorStats) ProtoMessage() {}
+
+func (x *ActorStats) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ActorStats.ProtoReflect.Descriptor instead.
+func (*ActorStats) Descriptor() ([]byte, []int) {
+	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *ActorStats) GetNode() uint64 {
+	if x != nil {
+		return x.Node
+	}
+	return 0
+}
+
+func (x *ActorStats) GetKeys() uint64 {
+	if x != nil {
+		return x.Keys
+	}
+	return 0
+}
+
+func (x *ActorStats) GetWaiting() uint64 {
+	if x != nil {
+		return x.Waiting
+	}
+	return 0
+}
+
+func (x *ActorStats) GetLongestMailbox() uint64 {
+	if x != nil {
+		return x.LongestMailbox
+	}
+	return 0
+}
+
+func (x *ActorStats) GetMessages() uint64 {
+	if x != nil {
+		return x.Messages
+	}
+	return 0
+}
+
+func (x *ActorStats) GetSpanMs() int64 {
+	if x != nil {
+		return x.SpanMs
+	}
+	return 0
+}
+
+func (x *ActorStats) GetRestarts() uint64 {
+	if x != nil {
+		return x.Restarts
+	}
+	return 0
+}
+
+func (x *ActorStats) GetDeadLetters() uint64 {
+	if x != nil {
+		return x.DeadLetters
+	}
+	return 0
+}
+
+func (x *ActorStats) GetMoves() uint64 {
+	if x != nil {
+		return x.Moves
+	}
+	return 0
+}
+
+// ListActors asks for the next keys that have an actor or waiting messages. The answer is ActorList.
+type ListActors struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Prefix string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	After  string                 `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
+	Limit  uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	// If it is set, only the actor that gets the messages to this key is listed.
+	Key           string `protobuf:"bytes,4,opt,name=key,proto3" json:"key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListActors) Reset() {
+	*x = ListActors{}
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListActors) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListActors) ProtoMessage() {}
+
+func (x *ListActors) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListActors.ProtoReflect.Descriptor instead.
+func (*ListActors) Descriptor() ([]byte, []int) {
+	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *ListActors) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *ListActors) GetAfter() string {
+	if x != nil {
+		return x.After
+	}
+	return ""
+}
+
+func (x *ListActors) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *ListActors) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+type ActorList struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Actors        []*ActorView           `protobuf:"bytes,1,rep,name=actors,proto3" json:"actors,omitempty"`
+	More          bool                   `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ActorList) Reset() {
+	*x = ActorList{}
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ActorList) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ActorList) ProtoMessage() {}
+
+func (x *ActorList) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ActorList.ProtoReflect.Descriptor instead.
+func (*ActorList) Descriptor() ([]byte, []int) {
+	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *ActorList) GetActors() []*ActorView {
+	if x != nil {
+		return x.Actors
+	}
+	return nil
+}
+
+func (x *ActorList) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
+type ActorView struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Key       string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Partition uint32                 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	Node      uint64                 `protobuf:"varint,3,opt,name=node,proto3" json:"node,omitempty"`
+	// It is false while the messages wait for an actor.
+	Runs          bool   `protobuf:"varint,4,opt,name=runs,proto3" json:"runs,omitempty"`
+	AgeMs         int64  `protobuf:"varint,5,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
+	IdleMs        int64  `protobuf:"varint,6,opt,name=idle_ms,json=idleMs,proto3" json:"idle_ms,omitempty"`
+	Waiting       uint64 `protobuf:"varint,7,opt,name=waiting,proto3" json:"waiting,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ActorView) Reset() {
+	*x = ActorView{}
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ActorView) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ActorView) ProtoMessage() {}
+
+func (x *ActorView) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ActorView.ProtoReflect.Descriptor instead.
+func (*ActorView) Descriptor() ([]byte, []int) {
+	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *ActorView) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *ActorView) GetPartition() uint32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *ActorView) GetNode() uint64 {
+	if x != nil {
+		return x.Node
+	}
+	return 0
+}
+
+func (x *ActorView) GetRuns() bool {
+	if x != nil {
+		return x.Runs
+	}
+	return false
+}
+
+func (x *ActorView) GetAgeMs() int64 {
+	if x != nil {
+		return x.AgeMs
+	}
+	return 0
+}
+
+func (x *ActorView) GetIdleMs() int64 {
+	if x != nil {
+		return x.IdleMs
+	}
+	return 0
+}
+
+func (x *ActorView) GetWaiting() uint64 {
+	if x != nil {
+		return x.Waiting
+	}
+	return 0
+}
+
 var File_ringactor_internal_protocol_inspect_proto protoreflect.FileDescriptor
 
 const file_ringactor_internal_protocol_inspect_proto_rawDesc = "" +
@@ -2050,7 +2413,36 @@ const file_ringactor_internal_protocol_inspect_proto_rawDesc = "" +
 	"\x10_paused_since_ms\"2\n" +
 	"\bKeyTurns\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05turns\x18\x02 \x01(\x04R\x05turnsB@Z>github.com/hupe1980/rivven-cluster/ringactor/internal/protocolb\x06proto3"
+	"\x05turns\x18\x02 \x01(\x04R\x05turns\"\x0f\n" +
+	"\rGetActorStats\"\x81\x02\n" +
+	"\n" +
+	"ActorStats\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x12\n" +
+	"\x04keys\x18\x02 \x01(\x04R\x04keys\x12\x18\n" +
+	"\awaiting\x18\x03 \x01(\x04R\awaiting\x12'\n" +
+	"\x0flongest_mailbox\x18\x04 \x01(\x04R\x0elongestMailbox\x12\x1a\n" +
+	"\bmessages\x18\x05 \x01(\x04R\bmessages\x12\x17\n" +
+	"\aspan_ms\x18\x06 \x01(\x03R\x06spanMs\x12\x1a\n" +
+	"\brestarts\x18\a \x01(\x04R\brestarts\x12!\n" +
+	"\fdead_letters\x18\b \x01(\x04R\vdeadLetters\x12\x14\n" +
+	"\x05moves\x18\t \x01(\x04R\x05moves\"b\n" +
+	"\n" +
+	"ListActors\x12\x16\n" +
+	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
+	"\x05after\x18\x02 \x01(\tR\x05after\x12\x14\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit\x12\x10\n" +
+	"\x03key\x18\x04 \x01(\tR\x03key\"U\n" +
+	"\tActorList\x124\n" +
+	"\x06actors\x18\x01 \x03(\v2\x1c.rivven.effects.v1.ActorViewR\x06actors\x12\x12\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\"\xad\x01\n" +
+	"\tActorView\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1c\n" +
+	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x12\n" +
+	"\x04node\x18\x03 \x01(\x04R\x04node\x12\x12\n" +
+	"\x04runs\x18\x04 \x01(\bR\x04runs\x12\x15\n" +
+	"\x06age_ms\x18\x05 \x01(\x03R\x05ageMs\x12\x17\n" +
+	"\aidle_ms\x18\x06 \x01(\x03R\x06idleMs\x12\x18\n" +
+	"\awaiting\x18\a \x01(\x04R\awaitingB@Z>github.com/hupe1980/rivven-cluster/ringactor/internal/protocolb\x06proto3"
 
 var (
 	file_ringactor_internal_protocol_inspect_proto_rawDescOnce sync.Once
@@ -2065,7 +2457,7 @@ func file_ringactor_internal_protocol_inspect_proto_rawDescGZIP() []byte {
 }
 
 var file_ringactor_internal_protocol_inspect_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_ringactor_internal_protocol_inspect_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_ringactor_internal_protocol_inspect_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_ringactor_internal_protocol_inspect_proto_goTypes = []any{
 	(Ref_List)(0),           // 0: rivven.effects.v1.Ref.List
 	(*Ref)(nil),             // 1: rivven.effects.v1.Ref
@@ -2093,9 +2485,14 @@ var file_ringactor_internal_protocol_inspect_proto_goTypes = []any{
 	(*GetStats)(nil),        // 23: rivven.effects.v1.GetStats
 	(*Stats)(nil),           // 24: rivven.effects.v1.Stats
 	(*KeyTurns)(nil),        // 25: rivven.effects.v1.KeyTurns
-	(*CollectionView)(nil),  // 26: rivven.effects.v1.CollectionView
-	(*Payload)(nil),         // 27: rivven.effects.v1.Payload
-	(*KeyRecord)(nil),       // 28: rivven.effects.v1.KeyRecord
+	(*GetActorStats)(nil),   // 26: rivven.effects.v1.GetActorStats
+	(*ActorStats)(nil),      // 27: rivven.effects.v1.ActorStats
+	(*ListActors)(nil),      // 28: rivven.effects.v1.ListActors
+	(*ActorList)(nil),       // 29: rivven.effects.v1.ActorList
+	(*ActorView)(nil),       // 30: rivven.effects.v1.ActorView
+	(*CollectionView)(nil),  // 31: rivven.effects.v1.CollectionView
+	(*Payload)(nil),         // 32: rivven.effects.v1.Payload
+	(*KeyRecord)(nil),       // 33: rivven.effects.v1.KeyRecord
 }
 var file_ringactor_internal_protocol_inspect_proto_depIdxs = []int32{
 	0,  // 0: rivven.effects.v1.Ref.list:type_name -> rivven.effects.v1.Ref.List
@@ -2103,27 +2500,28 @@ var file_ringactor_internal_protocol_inspect_proto_depIdxs = []int32{
 	2,  // 2: rivven.effects.v1.Bookmark.later:type_name -> rivven.effects.v1.Bookmark
 	3,  // 3: rivven.effects.v1.Bookmark.step:type_name -> rivven.effects.v1.Step
 	6,  // 4: rivven.effects.v1.KeyList.keys:type_name -> rivven.effects.v1.KeySize
-	26, // 5: rivven.effects.v1.CollectionList.collections:type_name -> rivven.effects.v1.CollectionView
+	31, // 5: rivven.effects.v1.CollectionList.collections:type_name -> rivven.effects.v1.CollectionView
 	11, // 6: rivven.effects.v1.ListItems.selection:type_name -> rivven.effects.v1.Selection
 	1,  // 7: rivven.effects.v1.ListItems.after:type_name -> rivven.effects.v1.Ref
 	14, // 8: rivven.effects.v1.ItemList.pending:type_name -> rivven.effects.v1.PendingView
 	1,  // 9: rivven.effects.v1.ItemList.next:type_name -> rivven.effects.v1.Ref
 	1,  // 10: rivven.effects.v1.PendingView.ref:type_name -> rivven.effects.v1.Ref
-	27, // 11: rivven.effects.v1.PendingView.message:type_name -> rivven.effects.v1.Payload
+	32, // 11: rivven.effects.v1.PendingView.message:type_name -> rivven.effects.v1.Payload
 	11, // 12: rivven.effects.v1.ResolveItems.selection:type_name -> rivven.effects.v1.Selection
 	2,  // 13: rivven.effects.v1.ResolveItems.from:type_name -> rivven.effects.v1.Bookmark
 	2,  // 14: rivven.effects.v1.ResolvedItems.next:type_name -> rivven.effects.v1.Bookmark
 	1,  // 15: rivven.effects.v1.ResolveReminder.ref:type_name -> rivven.effects.v1.Ref
 	2,  // 16: rivven.effects.v1.ExportKeys.from:type_name -> rivven.effects.v1.Bookmark
-	28, // 17: rivven.effects.v1.ExportPage.records:type_name -> rivven.effects.v1.KeyRecord
+	33, // 17: rivven.effects.v1.ExportPage.records:type_name -> rivven.effects.v1.KeyRecord
 	2,  // 18: rivven.effects.v1.ExportPage.next:type_name -> rivven.effects.v1.Bookmark
 	22, // 19: rivven.effects.v1.ImportedKeys.unknown_fields:type_name -> rivven.effects.v1.UnknownField
 	25, // 20: rivven.effects.v1.Stats.hot_keys:type_name -> rivven.effects.v1.KeyTurns
-	21, // [21:21] is the sub-list for method output_type
-	21, // [21:21] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	30, // 21: rivven.effects.v1.ActorList.actors:type_name -> rivven.effects.v1.ActorView
+	22, // [22:22] is the sub-list for method output_type
+	22, // [22:22] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_internal_protocol_inspect_proto_init() }
@@ -2140,7 +2538,7 @@ func file_ringactor_internal_protocol_inspect_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_internal_protocol_inspect_proto_rawDesc), len(file_ringactor_internal_protocol_inspect_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   25,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

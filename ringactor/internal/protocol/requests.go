@@ -60,6 +60,10 @@ type ToPartition struct {
 	Request proto.Message
 	// Timeout is the time within which the answer comes, 0 for the default.
 	Timeout time.Duration
+	// OfOrdinary says that the kind has ordinary actors instead. Their servers answer GetActorStats and ListActors.
+	OfOrdinary bool
+	// OwnerOf takes the place of Partition for such a kind. It names a key whose messages go to the partition.
+	OwnerOf string
 }
 
 // IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.

@@ -20,6 +20,7 @@ import (
 const (
 	defaultRows = 100
 	pageRows    = 1000
+	moreKeys    = "more keys follow: give the last one to --after, or use --limit 0\n"
 )
 
 // inspection returns the commands that look into a durable kind.
@@ -35,6 +36,8 @@ func (a kindCommands) keys(o *command.Connection) *cobra.Command {
 	var after string
 	c := &cobra.Command{
 		Use: "keys NAME [PREFIX]", Short: "List the keys of a kind that have a state, items or reminders", Args: cobra.RangeArgs(1, 2),
+		Long: `List the keys of a durable kind that have a state, items or reminders. For
+ordinary actors, list the keys that are active. That starts no actor.`,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
 			p := newPager[client.KeySize](limit)
 			p.last.Key = after
@@ -43,7 +46,10 @@ func (a kindCommands) keys(o *command.Connection) *cobra.Command {
 			for p.needsPage() {
 				page, err := c.Durable(args[0]).Keys(ctx, client.ListOptions{Prefix: command.First(args[1:]), After: p.last.Key, Limit: p.pageSize()})
 				if err != nil {
-					return err
+					progress.end()
+					return orOrdinary(ctx, c, args[0], err, func(actors client.Actors) error {
+						return a.activeKeys(ctx, actors, command.First(args[1:]), after, limit)
+					})
 				}
 				p.add(page.Keys, page.More)
 				progress.add(len(page.Keys))
@@ -56,7 +62,7 @@ func (a kindCommands) keys(o *command.Connection) *cobra.Command {
 					t.Row(k.Key, k.Bytes, k.Items)
 				}
 				if t.Write(b, a.Color); all.More {
-					b.WriteString("more keys follow: give the last one to --after, or use --limit 0\n")
+					b.WriteString(moreKeys)
 				}
 			})
 		}),
@@ -69,10 +75,15 @@ func (a kindCommands) keys(o *command.Connection) *cobra.Command {
 func (a kindCommands) get(o *command.Connection) *cobra.Command {
 	return &cobra.Command{
 		Use: "get NAME KEY", Short: "Show the state of a key, its collections, its pending work and its last turns", Args: cobra.ExactArgs(2),
+		Long: `Show the state of a key, its collections, its pending work and its last turns.
+For an ordinary actor, show where it runs, or fail if it isn't active. That
+doesn't start it.`,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
 			key, err := c.Durable(args[0]).Key(ctx, args[1])
 			if err != nil {
-				return err
+				return orOrdinary(ctx, c, args[0], err, func(actors client.Actors) error {
+					return a.activeKey(ctx, actors, args[0], args[1])
+				})
 			}
 			return a.Print(key, func(b *bytes.Buffer) {
 				writePause(b, key.Paused)
@@ -139,16 +150,19 @@ type kindStats struct {
 
 func (a kindCommands) stats(o *command.Connection) *cobra.Command {
 	return &cobra.Command{
-		Use: "stats NAME", Short: "Show the size, rates, latencies and hottest keys of a durable kind", Args: cobra.ExactArgs(1),
+		Use: "stats NAME", Short: "Show the size, rates, latencies and hottest keys of a kind", Args: cobra.ExactArgs(1),
 		Long: `Show what a durable kind holds, and what its leaders have done in the last 30 to
 65 seconds. A latency is the time from a request's arrival at the leader to its
 answer. The hottest keys need the permission to read states.
+
+For ordinary actors, show each partition with its node, its active keys, the
+messages that arrive and that wait, and its restarts, moves and dead letters.
 
 If partitions don't answer, it shows the figures of the others and exits with 5.`,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
 			stats, err := c.Durable(args[0]).Stats(ctx)
 			if err != nil {
-				return err
+				return orOrdinary(ctx, c, args[0], err, func(actors client.Actors) error { return a.actorStats(ctx, actors, args[0]) })
 			}
 			out, lacks := kindStats{KindStats: stats}, lacksPartitions(args[0], stats.Unanswered)
 			if hot, err := c.Durable(args[0]).HotKeys(ctx); err == nil {

@@ -17,9 +17,11 @@ import (
 // maxImportBody fits the longest line of an export.
 const maxImportBody = 4 << 20
 
-// inspectionTable has the routes that let operators look into durable kinds.
+// inspectionTable has the routes that let operators look into kinds.
 func (s *Server) inspectionTable() []route {
 	return []route{
+		answers(api.GetActorStats(), s.getActorStats),
+		answers(api.ListActiveKeys(), s.listActiveKeys),
 		inspects(s, api.GetKindStats(), inspection.getStats),
 		inspects(s, api.ListHotKeys(), inspection.getHotKeys),
 		inspects(s, api.ListKeys(), inspection.listKeys),
@@ -52,6 +54,36 @@ func (s *Server) inspectionTable() []route {
 		inspects(s, api.ExportKeys(), inspection.export),
 		inspects(s, api.ImportKeys(), inspection.importLines),
 	}
+}
+
+func (s *Server) getActorStats(_ http.ResponseWriter, r *http.Request) (*client.ActorStats, error) {
+	name := r.PathValue("name")
+	if err := metadata.ValidKindName(name); err != nil {
+		return nil, err
+	}
+	kind, err := ringactor.InspectActors(r.Context(), systemNode{s.cfg.System}, name)
+	if err != nil {
+		return nil, err
+	}
+	return kind.Stats(r.Context())
+}
+
+func (s *Server) listActiveKeys(_ http.ResponseWriter, r *http.Request) (*client.ActiveKeys, error) {
+	name, q := r.PathValue("name"), parametersOf(r)
+	limit := q.count("limit")
+	if err := cmp.Or(metadata.ValidKindName(name), q.err); err != nil {
+		return nil, err
+	}
+	kind, err := ringactor.InspectActors(r.Context(), systemNode{s.cfg.System}, name)
+	switch {
+	case err != nil:
+		return nil, err
+	case !q.Has("key"):
+		return kind.Keys(r.Context(), q.Get("prefix"), q.Get("after"), limit)
+	case q.Get("key") == "":
+		return nil, invalid("parameter key is empty: give a value, or leave it out")
+	}
+	return kind.Key(r.Context(), q.Get("key"))
 }
 
 // inspection is a request about a kind that exists. A parameter has the same type in all these routes,

@@ -116,6 +116,23 @@ func exchangeUniques(t *testing.T, shop *shoptest.Shop, ask func(base, operation
 	ask("http://"+shop.AdminAddress(), "DELETE uniques/{index}", "user", "uniques/name", "", 204, "")
 }
 
+func exchangeActors(t *testing.T, shop *shoptest.Shop, ask func(base, operation, kind, path, body string, want int, code client.Code)) {
+	base := "http://" + shop.AdminAddress()
+	shop.Enter("lobby")
+	for path, forViewers := range map[string]int{"actors/stats": 200, "actors/keys": 403} {
+		ask(base, "GET "+path, "room", path, "", 200, "")
+		ask(base, "GET "+path, "nil", path, "", 404, client.CodeNotFound)
+		ask(base, "GET "+path, "order", path, "", 400, client.CodeInvalid)
+		res, body := request{method: "GET", path: "/v1/kinds/room/" + path, header: bearer(shoptest.ViewerToken)}.do(t, base)
+		if res.StatusCode != forViewers || strings.Contains(body, "lobby") {
+			t.Errorf("%s gives a viewer the status %d: %s", path, res.StatusCode, body)
+		}
+	}
+	for _, query := range []string{"key=", "key=%ff", "prefix=%ff", "limit=x"} {
+		ask(base, "GET actors/keys", "room", "actors/keys?"+query, "", 400, client.CodeInvalid)
+	}
+}
+
 func exchangeTransaction(t *testing.T, shop *shoptest.Shop, judge func(operation, base string, r request, want int, code client.Code)) {
 	steps := []client.Step{{Kind: "user", Key: "u2", Message: "Get"}, {Kind: "user", Key: "u1", Message: "Get"}}
 	results, err := shop.Admin.Transact(t.Context(), client.Transaction{Steps: steps, RequestID: "t-1", Wait: time.Minute})
@@ -136,7 +153,7 @@ func exchangeTransaction(t *testing.T, shop *shoptest.Shop, judge func(operation
 // exchangeWithShop provokes the documented answers of these routes. It also runs the other tests
 // that need a real node, which takes seconds to start.
 func exchangeWithShop(t *testing.T, judge func(operation, base string, r request, want int, code client.Code)) {
-	shop := shoptest.StartWithKind(t, namedKind(true))
+	shop := shoptest.StartWithKind(t, namedKind(true), shoptest.Rooms)
 	t.Run("permissions", func(t *testing.T) { testInspectionNeedsPermissions(t, shop) })
 	t.Run("pages", func(t *testing.T) { testKeysAndPendingInPages(t, shop) })
 	t.Run("ids", func(t *testing.T) { testIDsOfEarlierVersions(t, shop) })
@@ -185,6 +202,7 @@ func exchangeWithShop(t *testing.T, judge func(operation, base string, r request
 	ask(base, "POST import", "order", "import", `{"key":"big","state":{"value":{"a":"`+strings.Repeat("x", 1<<20)+`"}}}`, 413, client.CodeTooLarge)
 	full := newKindThatAnswers(t, shop, "order", &partition.Failed{Code: partition.CodeBusy, Reason: consensus.ReasonOverBudget})
 	ask(full, "POST import", "order", "import?existing=overwrite", line, 422, client.CodeLimitExceeded)
+	exchangeActors(t, shop, ask)
 	shop.Mended.Store(true) // or the node waits for its activities
 	exchangeUniques(t, shop, ask)
 	exchangeTransaction(t, shop, judge)

@@ -899,6 +899,67 @@ paths:
         '409': {$ref: '#/components/responses/Error'}
         '503': {$ref: '#/components/responses/Error'}
         '504': {$ref: '#/components/responses/Error'}
+  /v1/kinds/{name}/actors/keys:
+    parameters:
+    - name: name
+      in: path
+      required: true
+      description: The name of a kind.
+      schema: {type: string}
+    get:
+      operationId: listActiveKeys
+      summary: List the keys that have an ordinary actor or waiting messages.
+      description: Needs the permission to read states, and is audited. It starts no actor.
+      parameters:
+      - name: prefix
+        in: query
+        description: Only keys with this prefix.
+        schema: {type: string, maxLength: 1024}
+      - name: after
+        in: query
+        description: Only keys after this one.
+        schema: {type: string, maxLength: 1024}
+      - name: limit
+        in: query
+        description: The highest number of entries. A page may be shorter although further entries follow.
+        schema: {type: integer, maximum: 1000, minimum: 0}
+      - name: key
+        in: query
+        description: Only the actor that gets the messages to this key.
+        schema: {type: string, maxLength: 1024, minLength: 1}
+      responses:
+        '200':
+          description: A page, by default of up to 100 keys.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/ActiveKeys'}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '404': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+  /v1/kinds/{name}/actors/stats:
+    parameters:
+    - name: name
+      in: path
+      required: true
+      description: The name of a kind.
+      schema: {type: string}
+    get:
+      operationId: getActorStats
+      summary: The node and the figures of each partition of a kind of ordinary actors.
+      description: It starts no actor.
+      responses:
+        '200':
+          description: The figures of the partitions that answer within three seconds.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/ActorStats'}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '404': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
   /v1/kinds/{name}/erase/{key}:
     parameters:
     - name: name
@@ -4100,6 +4161,50 @@ components:
       type: object
       required: [token]
       description: Acquired answers Acquire. The token is 0 while the claim waits.
+    ActiveKey:
+      properties:
+        key: {type: string}
+        partition: {type: integer, minimum: 0}
+        node: {type: integer, minimum: 0}
+        runs: {type: boolean, description: False while its messages wait for an actor.}
+        age_ms: {type: integer, description: Since the actor has started.}
+        idle_ms: {type: integer, description: Since its last message or answer.}
+        waiting: {type: integer, minimum: 0, description: Messages in its mailbox.}
+      type: object
+      required: [key, partition, node, runs, age_ms, idle_ms, waiting]
+      description: ActiveKey describes an ordinary actor. That of a singleton or of a partition is listed by the partition's key.
+    ActiveKeys:
+      properties:
+        keys:
+          items: {$ref: '#/components/schemas/ActiveKey'}
+          type: array
+        more: {type: boolean}
+      type: object
+      required: [keys, more]
+      description: ActiveKeys is a page of the keys that have an ordinary actor or waiting messages, in the order of their bytes.
+    ActorPartition:
+      properties:
+        partition: {type: integer, minimum: 0}
+        node: {type: integer, minimum: 0, description: That runs its actors.}
+        keys: {type: integer, minimum: 0, description: That have an actor or waiting messages.}
+        messages_per_second: {type: number, description: '`messages_per_second` is about the last 30 to 65 seconds.'}
+        waiting: {type: integer, minimum: 0, description: Messages in all mailboxes.}
+        longest_mailbox: {type: integer, minimum: 0, description: Messages in one of them.}
+        restarts: {type: integer, minimum: 0, description: '`restarts` counts the actors that were started again after a failure, since the partition came to this node.'}
+        dead_letters: {type: integer, minimum: 0, description: '`dead_letters` counts the sends and requests that the node has refused or dropped in that time.'}
+        moves: {type: integer, minimum: 0, description: '`moves` says how often the partition has changed its node, since the kind was created or resized.'}
+      type: object
+      required: [partition, node, keys, messages_per_second, waiting, longest_mailbox, restarts, dead_letters, moves]
+      description: ActorPartition has the figures of one partition of ordinary actors.
+    ActorStats:
+      properties:
+        partitions:
+          items: {$ref: '#/components/schemas/ActorPartition'}
+          type: array
+        unanswered: {$ref: '#/components/schemas/Unanswered', description: Partitions that are missing.}
+      type: object
+      required: [partitions, unanswered]
+      description: ActorStats has the figures of a kind of ordinary actors.
     AddPartitions:
       properties:
         total: {type: integer, maximum: 100000, minimum: 1}

@@ -62,7 +62,7 @@ func (k Kind) Keys(ctx context.Context, prefix, after string, limit uint32) (*in
 	}
 	limit = pageLimit(limit)
 	lists, err := readAll[*protocol.KeyList](ctx, &k, func(partitions int) proto.Message {
-		return &protocol.ListKeys{Prefix: prefix, After: after, Limit: min(2*limit/uint32(partitions)+8, limit)}
+		return &protocol.ListKeys{Prefix: prefix, After: after, Limit: shareOf(limit, partitions)}
 	})
 	if err != nil {
 		return nil, err
@@ -175,6 +175,9 @@ func listOf[V, T any](views []V, convert func(V) T) []T {
 	}
 	return list
 }
+
+// shareOf returns how many keys of a page one partition is asked for.
+func shareOf(limit uint32, partitions int) uint32 { return min(2*limit/uint32(partitions)+8, limit) }
 
 func pageLimit(asked uint32) uint32 { return min(cmp.Or(asked, defaultLimit), maxLimit) }
 

@@ -49,7 +49,7 @@ func gather[T proto.Message](ctx context.Context, k *Kind, request proto.Message
 
 // perSecond converts a partition's count to a rate. It assumes a span of at least a second, so that a new
 // leader shows no wild rate.
-func perSecond(count uint64, of *protocol.Stats) float64 {
+func perSecond(count uint64, of interface{ GetSpanMs() int64 }) float64 {
 	return float64(count) * 1000 / float64(max(of.GetSpanMs(), 1000))
 }
 

@@ -37,12 +37,22 @@ type Kind struct {
 	// Patience shortens the timeout of each request to a partition. 0 means the default, which is also the maximum.
 	Patience time.Duration
 	system   *actor.ActorSystem
+	// isOrdinary says that the kind has ordinary actors instead.
+	isOrdinary bool
 }
 
 // Open asks this node's router for the partitions of a durable kind, and returns a handle for the kind.
 func Open(ctx context.Context, as *actor.ActorSystem, name string) (Kind, error) {
-	k := Kind{Name: name, system: as}
-	info, err := ask[*keymap.Kind](ctx, k, "", &protocol.ToPartition{Timeout: timeout})
+	return Kind{Name: name, system: as}.open(ctx)
+}
+
+// OpenOrdinary is [Open] for a kind of ordinary actors.
+func OpenOrdinary(ctx context.Context, as *actor.ActorSystem, name string) (Kind, error) {
+	return Kind{Name: name, system: as, isOrdinary: true}.open(ctx)
+}
+
+func (k Kind) open(ctx context.Context) (Kind, error) {
+	info, err := ask[*keymap.Kind](ctx, k, "", &protocol.ToPartition{Timeout: timeout, OfOrdinary: k.isOrdinary})
 	if err != nil {
 		return k, withoutEffect(err)
 	}
@@ -69,7 +79,7 @@ func Retry[T any](ctx context.Context, k *Kind, f func() (T, error)) (T, error) 
 		if !IsSplit(err) || waited >= timeout || live.Sleep(ctx, k.system, splitPause) != nil {
 			return result, err
 		}
-		next, err := Open(ctx, k.system, k.Name)
+		next, err := k.open(ctx)
 		if err != nil {
 			return result, err
 		}
@@ -82,12 +92,23 @@ func Retry[T any](ctx context.Context, k *Kind, f func() (T, error)) (T, error) 
 // Change sends a request that may have an effect to a partition. It takes effect at most once.
 func Change[T proto.Message](ctx context.Context, k Kind, index uint32, request proto.Message) (T, error) {
 	limit := min(live.Remaining(ctx, timeout), cmp.Or(k.Patience, timeout), timeout)
-	return ask[T](ctx, k, "", &protocol.ToPartition{Kind: k.Kind, Partition: index, Request: request, Timeout: max(limit, time.Millisecond)})
+	return ask[T](ctx, k, "", &protocol.ToPartition{
+		Kind: k.Kind, Partition: index, Request: request, Timeout: max(limit, time.Millisecond), OfOrdinary: k.isOrdinary,
+	})
 }
 
 // Read sends a request that changes nothing to a partition. It reports an unknown outcome as partition.ErrUnavailable.
 func Read[T proto.Message](ctx context.Context, k Kind, index uint32, request proto.Message) (T, error) {
 	answer, err := Change[T](ctx, k, index, request)
+	return answer, withoutEffect(err)
+}
+
+// ReadOwner is [Read] for the partition of ordinary actors that gets the messages to a key.
+func ReadOwner[T proto.Message](ctx context.Context, k Kind, key string, request proto.Message) (T, error) {
+	limit := max(min(live.Remaining(ctx, timeout), timeout), time.Millisecond)
+	answer, err := ask[T](ctx, k, "", &protocol.ToPartition{
+		Kind: k.Kind, Request: request, Timeout: limit, OfOrdinary: true, OwnerOf: key,
+	})
 	return answer, withoutEffect(err)
 }
 

@@ -1,6 +1,7 @@
 // The page of a kind or a workflow: its figures, and the lists in which its keys are found.
 
 import { pauseButton } from "./actions.js";
+import { actorLists } from "./actors.js";
 import { h } from "./dom.js";
 import { measured, measures, readFigures } from "./figures.js";
 import { count, latency, moment, plural, rate, sentence, size } from "./format.js";
@@ -82,7 +83,8 @@ function lists(name) {
 export function kindPage(name) {
   const kind = kindNamed(name);
   const about = dotted([typeOf(kind), link(clusterUrl({ kind: name }), plural(kind.partitions, "partition")), plural(kind.replication_factor, "replica"), kind.splitting > 0 && `${plural(kind.splitting, "split")} under way`]);
-  if (kind.type !== "durable") return h("div", {}, title({ name, about }), empty("The console can look only into durable kinds and workflows."));
+  if (kind.type === "machine") return h("div", {}, title({ name, about }), empty("The console can't look into a state machine."));
+  if (kind.type !== "durable") return h("div", {}, title({ name, about }), actorLists(name));
   const figures = readFigures(name);
   const actions = figures.answer && pauseButton(name, "", figures.answer.paused.partitions > 0);
   return h("div", {}, title({ name, about, actions }), warnings(figures), figureList(name, figures), lists(name));
