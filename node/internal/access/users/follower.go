@@ -10,6 +10,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/messages/nodeview"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/access"
@@ -168,7 +169,7 @@ func (f *follower) step(ctx actor.Context) {
 		f.stepAfter(ctx, retryPause)
 	}
 	f.publish(ctx)
-	if f.isCaughtUp && !f.isWriting && f.state.MinFeatureLevel() >= featureLevel {
+	if f.isCaughtUp && !f.isWriting && f.state.MinFeatureLevel() >= featurelevel.ClusterUsers {
 		f.write(ctx, f.nextCommand())
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/access"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -192,7 +193,7 @@ func (r *Registry) Changed() []string {
 // Command returns the command that stores the draft. The metadata refuses it with a revision mismatch if the users have
 // changed since [Read]. Its last result has the new revision.
 func (r *Registry) Command() (*metadata.Batch, error) {
-	if r.state.MinFeatureLevel() < featureLevel {
+	if r.state.MinFeatureLevel() < featurelevel.ClusterUsers {
 		return nil, refuse(client.CodeUnsupported, "a node of an older version would ignore the cluster's users and "+
 			"revocations: upgrade all nodes first, and edit their token files until then")
 	}

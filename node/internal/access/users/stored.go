@@ -31,9 +31,6 @@ const (
 	format = 1
 )
 
-// featureLevel is the first whose nodes follow the users. Nothing is written before all nodes have it.
-const featureLevel = 14
-
 type head struct {
 	Format int `json:"format"`
 	// Cluster is the id of the cluster in which the users count. A restore or a recovery makes a cluster with another
