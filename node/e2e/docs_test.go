@@ -247,6 +247,9 @@ func checkNamesInDocs(t *testing.T) {
 				t.Errorf("%s: rivven-node %s: %v", page, m[1], err)
 			}
 		}
+		if page == "docs/operate/upgrades/older-releases.md" { // its steps name the metrics of those releases
+			continue
+		}
 		for _, m := range metrics.FindAllStringSubmatch(text, -1) {
 			if !strings.Contains(reference, "`"+m[1]+"`") {
 				t.Errorf("%s: there is no metric %s", page, m[1])
