@@ -112,7 +112,7 @@ func (s stage) deliver() {
 		d.Messages = append(d.Messages, p.Messages...)
 		d.Entries = append(d.Entries, p.Entries...)
 	}
-	if s.parcels = nil; len(d.Messages) > 0 {
+	if s.parcels = nil; len(d.Messages)+len(d.Entries) > 0 {
 		_, err := ringactor.Request[*emptypb.Empty](s.t.Context(), s.Harness, s.kind, "billing", d)
 		s.must(err)
 	}
