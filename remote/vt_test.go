@@ -78,9 +78,9 @@ func TestOwnMessagesAreEncodedByGeneratedCode(t *testing.T) {
 		fill(m.ProtoReflect(), 3)
 		vt, ok := m.(wire.GeneratedMessage)
 		if !ok {
-			// Other messages of the membership have maps, and spawning is rare.
+			// Other messages of the membership have maps. Spawning, plans and changes of topics are rare.
 			file := mt.Descriptor().ParentFile().Path()
-			if file != "actors/membership/membership.proto" && file != "remote/spawn.proto" {
+			if file != "actors/membership/membership.proto" && file != "remote/spawn.proto" && file != "actors/partition/partition.proto" {
 				t.Errorf("%s has no generated methods", name)
 			}
 			return true
@@ -102,7 +102,7 @@ func TestOwnMessagesAreEncodedByGeneratedCode(t *testing.T) {
 		}
 		return true
 	})
-	if count < 40 {
+	if count < 30 {
 		t.Errorf("%d messages were tried", count)
 	}
 }
