@@ -34,7 +34,7 @@ func parseTokens(text []byte) (valid []entry, plain bool, _ error) {
 func TestAWrongLineCancelsNoRevocation(t *testing.T) {
 	const ann, bob = "admin ann a-secret\n", "admin bob b-secret\n"
 	for name, c := range map[string]struct{ text, wrong string }{
-		"a typo elsewhere":           {ann + "read-onyl eve e-secret\n", "2"},
+		"a typo elsewhere":           {ann + "read_only eve e-secret\n", "2"},
 		"a comment of C":             {ann + "// " + bob, "2"},
 		"a missing CA":               {certificateLine("shop", "deleted.pem", "shop") + ann, "1"},
 		"a mistyped narrowing":       {ann + "kafka:prodcue=orders bob b-secret\n", "2"},
