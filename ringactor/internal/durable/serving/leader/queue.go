@@ -11,7 +11,7 @@ import (
 
 // queue holds the requests that wait for their evaluation. The keys take turns, so a key with many requests delays
 // another key by only one call of the handler, or by a few if that key's caller is more patient. The requests of a key
-// keep their order, except as [overtaking] describes.
+// keep their order, except as [overtaking] and [waiting.enqueueRepeat] describe.
 type queue struct {
 	shares
 	byKey map[string]*keyQueue
@@ -136,16 +136,19 @@ func (q *queue) restore(key string) {
 	delete(q.aside, key)
 	q.asideCount -= len(aside)
 	for _, r := range slices.Backward(aside) {
-		k := q.byKey[key]
-		if k == nil {
+		if k := q.byKey[key]; k != nil {
+			q.pushFirst(k, r)
+		} else {
 			q.push(r)
-			continue
 		}
-		r.next, k.first = k.first, r
-		k.count++
-		if !k.parked {
-			q.count++
-		}
+	}
+}
+
+func (q *queue) pushFirst(k *keyQueue, r *request) {
+	r.next, k.first = k.first, r
+	k.count++
+	if !k.parked {
+		q.count++
 	}
 }
 

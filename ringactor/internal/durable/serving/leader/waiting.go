@@ -76,6 +76,19 @@ func (w *waiting) enqueue(r *request) {
 	w.addOrPark(r)
 }
 
+// enqueueRepeat queues a request whose answer is stored. That needs no handler, so it passes the line of a hot key. If
+// the line takes 1.6 s and its caller waits for 3 s, the request would otherwise time out on its second way through.
+func (w *waiting) enqueueRepeat(r *request) {
+	k := w.byKey[r.queueKey()]
+	if k == nil || k.count <= hotAbove {
+		w.enqueue(r)
+		return
+	}
+	w.order++
+	r.order = w.order
+	w.pushFirst(k, r)
+}
+
 func (w *waiting) addOrPark(r *request) {
 	cold := w.serving && !r.OfRuntime && r.Job == nil && w.countOf(r.Key) == 0 && !w.head.Tx().Warm(r.Key, r.ID)
 	k := w.add(r, cold)
