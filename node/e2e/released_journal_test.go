@@ -45,8 +45,9 @@ func (r release) journalArchive() string {
 // TestReleasedJournalsAndTablesStay runs this version on a cluster of a release after a power failure. Events that only the
 // journals contain must be there, a repeat that only a table of writers knows must be recognized, and a former leader must fill
 // a gap up to an election that the other copies only remember.
+//
+// It runs alone. While many clusters start on two cores, its nodes suspect each other, and the repeat can end as unknown.
 func TestReleasedJournalsAndTablesStay(t *testing.T) {
-	t.Parallel()
 	for _, r := range releases {
 		if !r.hasJournal() {
 			continue
