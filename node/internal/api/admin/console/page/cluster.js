@@ -145,8 +145,8 @@ function partitions() {
     const options = collections.filter((collection) => collection.type === type).map(option);
     return options.length > 0 && h("optgroup", { label }, options);
   };
-  const none = !selected && h("option", { selected: true, disabled: true }, "Choose one");
-  const chooser = h("select", { onchange: select }, none, group("Topics", "topic"), group("Kinds", "kind"));
+  const prompt = !selected && h("option", { selected: true, disabled: true }, "Choose one");
+  const chooser = h("select", { onchange: select }, prompt, group("Topics", "topic"), group("Kinds", "kind"));
   const missing = `The cluster has no ${asked} ${JSON.stringify(parameter(asked))}.`;
   return h(
     "section",
