@@ -36,7 +36,7 @@ func Allocate(owner any, name string) (any, error) {
 func fieldOf(owner any, name string) (reflect.Value, error) {
 	if of := reflect.ValueOf(owner); of.Kind() == reflect.Pointer && of.Elem().Kind() == reflect.Struct {
 		if field := of.Elem().FieldByName(name); field.IsValid() {
-			return reflect.NewAt(field.Type(), field.Addr().UnsafePointer()).Elem(), nil //nolint:determinism // the address is only followed
+			return reflect.NewAt(field.Type(), field.Addr().UnsafePointer()).Elem(), nil
 		}
 	}
 	return reflect.Value{}, fmt.Errorf("in this version of protoactor-go, %T has no field %s", owner, name)
