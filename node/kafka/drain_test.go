@@ -20,6 +20,9 @@ func TestDrainFailsNoRecord(t *testing.T) {
 	const partitions = 6
 	c := startCluster(t, nil)
 	c.create("orders", partitions)
+	for i := range c.nodes {
+		c.until("the node names all brokers", func() bool { return len(c.dial(i).brokers()) == 3 })
+	}
 	producer := c.client(kgo.DisableIdempotentWrite(), kgo.RecordRetries(3), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))
 	var stored [partitions]atomic.Int64
 	var isOver atomic.Bool
@@ -69,6 +72,22 @@ func TestDrainFailsNoRecord(t *testing.T) {
 	for _, r := range c.poll(consumer, total) {
 		if string(r.Value) != strconv.FormatInt(r.Offset, 10) {
 			t.Fatalf("partition %d has %s at offset %d", r.Partition, r.Value, r.Offset)
+		}
+	}
+}
+
+// A client closes its connection to a broker that an answer lacks, and repeats what was open there.
+func TestNewBrokerIsKnownToAllBeforeItServes(t *testing.T) {
+	for range 5 {
+		c := startCluster(t, nil)
+		for i := range c.nodes {
+			c.dial(i).brokers()
+			isIt := func(b kmsg.MetadataResponseBroker) bool { return int(b.NodeID) == i+1 }
+			for other := range c.nodes {
+				if brokers := c.dial(other).brokers(); !slices.ContainsFunc(brokers, isIt) {
+					t.Fatalf("node %d serves clients, but node %d names only %+v", i+1, other+1, brokers)
+				}
+			}
 		}
 	}
 }

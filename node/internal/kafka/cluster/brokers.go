@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
@@ -26,6 +27,8 @@ const (
 	SharedID = 0
 	// topicsTag lists the patterns of the topics that a member stores. Package ringactor sets it.
 	topicsTag = actors.ReservedPrefix + "topics"
+	// spreadTime is how long gossip is given to tell the other nodes a new address. Its rounds are 200 ms apart by default.
+	spreadTime = 500 * time.Millisecond
 )
 
 // addressTags has a member's tag for each of its listeners. Other versions read them, so they are a format.
@@ -96,6 +99,17 @@ func (b *Brokers) Follow(ctx context.Context, node kafkalink.Node) error {
 			next = b.awaitMetadata(ctx, node.System(), next)
 		}
 	}()
+	return ctx.Err()
+}
+
+// AwaitSpread follows [Brokers.Follow], and returns when the other nodes should know this node's addresses.
+//
+// No client may be served before that. Say that one produces to this node, and then reads the brokers from a node that lacks
+// it. franz-go then closes the connection in the middle of the request, and a producer that isn't idempotent writes twice.
+func (b *Brokers) AwaitSpread(ctx context.Context) error {
+	if len(b.Current().isUp) > 1 {
+		realtime.Sleep(ctx, spreadTime)
+	}
 	return ctx.Err()
 }
 
