@@ -12,7 +12,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
-	"github.com/hupe1980/rivven-cluster/actors/private"
+	"github.com/hupe1980/rivven-cluster/node/grains/internal/private"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 

@@ -22,8 +22,9 @@ import (
 	"github.com/asynkron/protoactor-go/remote"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/actors/private"
+	"github.com/hupe1980/rivven-cluster/node/grains/internal/private"
 	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/router"
 )
 
 // App is the configuration of a protoactor cluster. One App can run on several nodes of a process, but a node runs only
@@ -34,7 +35,7 @@ type App struct {
 }
 
 // New takes the options of cluster.Configure. It uses cluster.WithKinds, WithRequestTimeout and WithRequestLog, and ignores
-// those for gossip, heartbeats and placement.
+// those for gossip, heartbeats and placement. The default timeout of a request is 10 s.
 func New(options ...cluster.ConfigOption) *App { return &App{options: slices.Clone(options)} }
 
 // Kinds returns the kinds to register on the nodes that run grains: one for each of cluster.WithKinds, and two for publish
@@ -59,7 +60,9 @@ func (a *App) Kinds(options ...ringactor.KindOption) []ringactor.Kind {
 func (a *App) Cluster(n ringactor.Node) *cluster.Cluster { return a.memberOf(n.System()).cluster }
 
 func (a *App) configure() *cluster.Config {
-	return cluster.Configure("rivven", provider{}, lookup{}, remote.Configure("", 0), a.options...)
+	// A new kind waits up to 7 s for enough nodes, which is longer than protoactor's default timeout.
+	options := append([]cluster.ConfigOption{cluster.WithRequestTimeout(router.DefaultTimeout)}, a.options...)
+	return cluster.Configure("rivven", provider{}, lookup{}, remote.Configure("", 0), options...)
 }
 
 // member is protoactor's cluster on one actor system.

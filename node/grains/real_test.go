@@ -3,6 +3,7 @@
 package grains_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -11,11 +12,13 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/asynkron/protoactor-go/cluster"
+	hello "github.com/asynkron/protoactor-go/protobuf/protoc-gen-go-grain/test/reenter"
 	"github.com/asynkron/protoactor-go/remote"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/grains"
+	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
 func startCluster(t *testing.T) (*cluster.Cluster, *node.Node) {
@@ -87,6 +90,28 @@ func TestBatchingProducerReachesItsSubscribersInOrder(t *testing.T) {
 		if number := <-got; number != want {
 			t.Fatalf("got %d, want %d", number, want)
 		}
+	}
+}
+
+// Without this package, the props of a generated kind find no cluster.
+func TestGeneratedPropsAreReported(t *testing.T) {
+	cfg, options, remove := localNode()
+	defer remove()
+	generated := hello.NewHelloKind(func() hello.Hello { return greeter{} }, 0)
+	kind := ringactor.Actors("hello", generated.Props, ringactor.Partitions(1))
+	n, err := node.Start(t.Context(), actor.NewActorSystem(), cfg, append(options, node.WithKinds(kind))...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = n.Shutdown(t.Context()) }()
+	if err := n.WaitReady(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	_, err = ringactor.Request[*cluster.GrainResponse](ctx, n, kind, "a", &cluster.GrainRequest{})
+	if !strings.Contains(fmt.Sprint(err), "can't start") {
+		t.Errorf("got %v, want that the actor can't start", err)
 	}
 }
 

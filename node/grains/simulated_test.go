@@ -146,6 +146,24 @@ func TestGeneratedClientSurvivesARollingRestart(t *testing.T) {
 	})
 }
 
+// Several of protoactor's examples have their grains on one node, and call them from another.
+func TestFirstCallWaitsForAKindOnOneNode(t *testing.T) {
+	app := grains.New(cluster.WithKinds(hello.NewHelloKind(func() hello.Hello { return greeter{} }, 0)))
+	testkit.Run(t, testkit.Scenario{
+		For: time.Millisecond,
+		KindsOf: func(id int) []ringactor.Kind {
+			if id != 2 {
+				return nil
+			}
+			return app.Kinds()
+		},
+		Setup: func(w *testkit.World) {
+			reply, err := hello.GetHelloGrainClient(app.Cluster(w.Node(1)), "porter").Dowork(&hello.DoworkRequest{Name: "you"})
+			w.Require("the first call is answered", reply.GetMessage() == "porter greets you", "%v, %v", reply, err)
+		},
+	})
+}
+
 func TestOnlyAttemptsWithoutAnEffectAreRepeated(t *testing.T) {
 	play(t, func(l *lab) {
 		_, err := l.sayHello("a", "silent", cluster.WithTimeout(time.Second), cluster.WithRetryCount(5))

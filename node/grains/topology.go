@@ -12,7 +12,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
-	"github.com/hupe1980/rivven-cluster/actors/private"
+	"github.com/hupe1980/rivven-cluster/node/grains/internal/private"
 )
 
 // topology is the actor that keeps Cluster.MemberList, and publishes ClusterTopology. It doesn't call

@@ -64,8 +64,6 @@ var allowed = map[string][]string{
 	"ringactor/internal/values/plain/codec.go":             {"protojson.MarshalOptions", "protojson.UnmarshalOptions"},
 	// It changes each entry by itself, so the order has no effect.
 	"ringactor/internal/values/plain/unshare.go": {"reflect.Value.MapKeys"},
-	// It only follows the address.
-	"actors/private/private.go": {"reflect.Value.UnsafePointer"},
 	// It sorts the keys at once.
 	"ringactor/internal/values/plain/maps.go": {"reflect.Value.MapKeys"},
 }

@@ -16,7 +16,7 @@ const oddKey, shownOddKey = "eu/<img src=x>\u202e?#", `eu/<img src=x>\u202e?#`
 
 func TestKindInBrowser(t *testing.T) {
 	u := newUser(t)
-	shop := shoptest.Start(t)
+	shop := shoptest.StartWithKind(t, shoptest.Rooms)
 	shop.Do(oddKey, "note "+shoptest.Fault, "hourly report", "charge", "send refuse", "send fail", "send note later")
 	for i := range 22 {
 		shop.Do(oddKey, fmt.Sprint("line text ", i+1))
@@ -44,6 +44,7 @@ func TestKindInBrowser(t *testing.T) {
 	readKey(u)
 	u.become(shoptest.AdminToken)
 	operateKind(u, shop)
+	findActors(u, shop)
 	u.checkErrors()
 	postFromAnotherSite(t, u, shop)
 }
@@ -77,6 +78,19 @@ func findKeys(u *user) {
 	u.shows("main", "use the command line")
 	u.visit("#/kinds/%3Cb%3Enone", "Not found")
 	u.look("missing", 390, "light")
+}
+
+func findActors(u *user, shop *shoptest.Shop) {
+	shop.Enter("lobby", oddKey)
+	u.Eval(`location.hash = "#/kinds/room"`)
+	u.shows(".list", "Longest mailbox", "Dead letters")
+	u.look("actors", 1280, "light")
+	u.click(".tabs a", "Active keys")
+	u.shows(".list", "lobby", shownOddKey)
+	u.look("actors-narrow", 390, "light")
+	u.fill(".finder input", "kitchen")
+	u.Press("Enter")
+	u.shows(".list", "No active key begins like that")
 }
 
 func readKey(u *user) {

@@ -1,5 +1,5 @@
-// Package private is not for apps; it reaches the fields of protoactor-go's structs that have no accessor. It finds them
-// by name, so it also works for the types that protoactor-go doesn't export, and for packages that we must not link.
+// Package private reaches the fields of protoactor-go's structs that have no accessor. It finds them by name, so it also
+// works for the types that protoactor-go doesn't export.
 package private
 
 import (
