@@ -155,8 +155,9 @@ func TestUpgradeDoesNotRollFromAnOldRelease(t *testing.T) {
 func TestUpgradeAddsNoNodeToAnOldCluster(t *testing.T) {
 	old := programsOfLevel(t, tooOldLevel)
 	c := newAppCluster(t, 1)
-	c.members[0].binary = old.node
-	c.startAll()
+	c.programs = old
+	c.start(c.members...)
+	c.ready(c.members...)
 	added := c.add(2)
 	added.start()
 	c.logs(added, "a node can join only a cluster that runs its own release or the previous one")
