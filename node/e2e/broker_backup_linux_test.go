@@ -82,7 +82,7 @@ func newManualBrokers(n *network) *manualBrokers {
 	n.api = n.clientWith(b.token)
 
 	blocks := blocksOf(t, filepath.Join(repositoryRoot(t), "docs", "operate", "kafka.md"))
-	file := blocks[slices.IndexFunc(blocks, func(block readmeBlock) bool { return block.saveAs == "$bin/node.yaml" })].text
+	file := blocks[slices.IndexFunc(blocks, func(block readmeBlock) bool { return block.saveAs == "node.yaml" })].text
 	for _, m := range n.members {
 		own := strings.NewReplacer(
 			"node_id: 1", fmt.Sprint("node_id: ", m.id),

@@ -47,12 +47,11 @@ var blocksNotRun = []struct{ page, text, reason string }{
 
 // checkAllBlocksRun checks that each block of commands in the manual is in a script or in blocksNotRun.
 func checkAllBlocksRun(t *testing.T) {
-	scripts, _ := tutorialScript(t, "")
+	scripts := tutorialScript(t, "").commands
 	for _, page := range standalonePages {
-		script, _ := pageScript(t, page)
-		scripts += script
+		scripts += pageScript(t, page).commands
 	}
-	scripts += withBlocks(t, oneNodeScript+clusterScript)
+	scripts += withBlocks(t, oneNodeScript+clusterScript+outputScript)
 	for _, listed := range blocksNotRun {
 		b := blockWith(t, listed.page, listed.text)
 		if strings.Contains(scripts, blockHeader(listed.page, b)) {
@@ -79,13 +78,16 @@ func runOperations(t *testing.T) {
 	dir := t.TempDir()
 	writeFile(t, filepath.Join(dir, "main.go"), []byte(operatedApp))
 	variables := fmt.Sprintf("app=%q collector=%q patience=%.0f\n", dir, newCollector(t).URL, patience.Seconds())
-	runCommands(t, variables+operatorShell+withBlocks(t, oneNodeScript+clusterScript))
+	const build = `go build -o "$app/shop" "$app/main.go"`
+	runCommands(t, variables+build+operatorShell+withBlocks(t, oneNodeScript+clusterScript))
 }
 
 // placeholders replaces what a reader would replace. The scripts set the variables.
 var placeholders = strings.NewReplacer(
 	"s3://backups/shop", "points",
 	"http://collector:4318", "$collector",
+	"--cacert ca.pem", "",
+	"https://node1:9094", "127.0.0.1:9291",
 	"/etc/rivven/node.yaml", "node$here.yaml",
 	"myapp run --config node.yaml", "rivven-node run --config node$here.yaml",
 	"2026-12-26T09:00:00Z", "$point_time",
@@ -142,10 +144,9 @@ func blockWith(t *testing.T, page, text string) readmeBlock {
 	return blocks[0]
 }
 
-// operatorShell builds the app and defines the functions of the scripts. On a busy machine any
+// operatorShell defines the functions of the scripts, whose program is $app/shop. On a busy machine any
 // command may meet an election or a timeout, so rivven-node repeats it, as an operator would.
 const operatorShell = `
-go build -o "$app/shop" "$app/main.go"
 export RIVVEN_SERVER=127.0.0.1:9291
 shop() { "$app/shop" "$@"; }
 eventually() {

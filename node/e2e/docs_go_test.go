@@ -24,7 +24,7 @@ var namedGoBlocks = map[string]int{
 	"docs/cluster/remote.md":          2,
 	"docs/cluster/transactions.md":    1,
 	"docs/cluster/from-protoactor.md": 1,
-	"docs/cluster/saving-state.md":    2,
+	"docs/cluster/saving-state.md":    3,
 	"docs/actors/README.md":           3,
 	"docs/actors/http.md":             1,
 	"docs/actors/protobuf.md":         1,

@@ -26,12 +26,16 @@ func TestDocs(t *testing.T) {
 	t.Run("reference", checkReference)
 	t.Run("links", checkLinks)
 	t.Run("paths", checkPaths)
-	t.Run("names", checkNamesInDocs)
+	t.Run("names", func(t *testing.T) {
+		checkNamesInDocs(t)
+		checkErrorTexts(t)
+	})
 	t.Run("excerpts", checkExcerpts)
 	t.Run("coverage", checkAllBlocksRun)
 	t.Run("go", runGoBlocks)
 	t.Run("tutorial", runTutorial)
 	t.Run("operations", runOperations)
+	t.Run("output", runOutput)
 	for _, page := range standalonePages {
 		t.Run(strings.ReplaceAll(strings.TrimSuffix(page, ".md"), "/", "-"), func(t *testing.T) { runPage(t, page) })
 	}
@@ -58,74 +62,40 @@ func blockHeader(page string, b readmeBlock) string {
 	return fmt.Sprintf("echo '== %s:%d'\n", page, b.line)
 }
 
-// tutorialCommands returns the blocks of a page that pass a filter as a script, and what it must
-// print. A block with a file name is saved, one of "sh" runs, and one of "text" is output.
-func tutorialCommands(t *testing.T, page string, use func(readmeBlock) bool) (string, []string) {
+// tutorialScript returns a script that builds and tests the app of the manual.
+// It operates the app's cluster as other pages say, and saves its metrics in the file served.
+func tutorialScript(t *testing.T, served string) *manualScript {
 	t.Helper()
-	var script strings.Builder
-	var want []string
-	for _, b := range blocksOf(t, filepath.Join(repositoryRoot(t), "docs", page)) {
-		switch {
-		case !use(b), b.language == "drawing":
-		case b.saveAs != "":
-			script.WriteString(blockHeader(page, b))
-			fmt.Fprintf(&script, "cat > %s <<'END OF FILE'\n%sEND OF FILE\n", b.saveAs, b.text)
-		case b.language == "sh":
-			script.WriteString(blockHeader(page, b) + b.text)
-		case b.language == "text":
-			want = append(want, b.text)
-		default:
-			t.Errorf("%s:%d is never used: add a file name after its language", page, b.line)
-		}
-	}
-	if script.Len() == 0 {
-		t.Fatalf("%s lacks the commands that the tutorial runs", page)
-	}
-	return script.String(), want
-}
-
-// tutorialScript returns a script that builds and tests the app of the manual, and what it must
-// print. It operates the app's cluster as other pages say, and saves its metrics in the file served.
-func tutorialScript(t *testing.T, served string) (string, []string) {
-	t.Helper()
-	script := "rivven-node() { ./shop \"$@\"; }\n"
-	var want []string
-	add := func(page string, use func(readmeBlock) bool) {
-		commands, prints := tutorialCommands(t, page, use)
-		script += commands
-		want = append(want, prints...)
-	}
-	all := func(readmeBlock) bool { return true }
-	add("actors/README.md", func(b readmeBlock) bool { return b.section != "Stop" })
-	script += "curl -fsS 127.0.0.1:8081/carts/user-1/1 -d item=tea\n" // the page only mentions it
-	want = append(want, "[tea]\n")
-	add("operate/backup.md", func(b readmeBlock) bool { return b.section == "Save a backup" })
-	add("operate/nodes.md", func(b readmeBlock) bool { return strings.Contains(b.text, "kinds update") })
-	add("operate/security.md", all)
-	script += fmt.Sprintf("curl -fsS -o %q 127.0.0.1:9291/metrics\n", served)
-	add("actors/README.md", func(b readmeBlock) bool { return b.section == "Stop" })
-	add("testing.md", func(b readmeBlock) bool {
+	s := &manualScript{t: t}
+	s.createModule()
+	s.run(`rivven-node() { ./shop "$@"; }`)
+	s.add("actors/README.md", func(b readmeBlock) bool { return b.section != "Run it as three processes" && b.section != "Stop" })
+	s.add("actors/README.md", inSection("Run it as three processes"))
+	s.run("curl -fsS 127.0.0.1:8081/carts/user-1/1 -d item=tea") // the page only mentions it
+	s.exact = append(s.exact, "[tea]\n")
+	s.add("operate/nodes.md", func(b readmeBlock) bool { return strings.Contains(b.text, "kinds update") })
+	s.add("operate/security.md", func(b readmeBlock) bool { return b.section != "Send a token over HTTP" })
+	s.run(fmt.Sprintf("curl -fsS -o %q 127.0.0.1:9291/metrics", served))
+	s.add("actors/README.md", inSection("Stop"))
+	s.run("wait")
+	s.add("testing.md", func(b readmeBlock) bool {
 		return b.language != "report" && (b.language != "go" || !isFragment(b)) // a report's times and keys change with the runtime
 	})
-	want = append(want, "was charged 2 times", "FAULT: ", "the kit has found a bug\n")
-	add("actors/http.md", func(b readmeBlock) bool {
+	s.exact = append(s.exact, "was charged 2 times", "FAULT: ", "the kit has found a bug\n")
+	s.add("actors/http.md", func(b readmeBlock) bool {
 		return b.language != "nginx" && b.section != "From Go" && b.section != "In your own server"
 	})
-	add("workflows/README.md", func(b readmeBlock) bool { return b.section == "An order" })
-	add("actors/protobuf.md", func(b readmeBlock) bool { return b.section != "The API" })
-	return script, want
+	s.run("cd ..")
+	s.add("workflows/README.md", inSection("An order"))
+	s.run("cd ..")
+	s.add("actors/protobuf.md", func(b readmeBlock) bool { return b.section != "The API" })
+	return s
 }
 
 func runTutorial(t *testing.T) {
 	needPrograms(t, "curl", "protoc")
 	served := filepath.Join(t.TempDir(), "metrics")
-	script, want := tutorialScript(t, served)
-	out := runCommands(t, script)
-	for _, text := range want {
-		if !strings.Contains(out, text) {
-			t.Errorf("the commands didn't print:\n%s", text)
-		}
-	}
+	tutorialScript(t, served).check()
 	reference := textOf(t, filepath.Join(repositoryRoot(t), "docs", "reference", "metrics.md"))
 	metrics := regexp.MustCompile(`# TYPE (rivven_\w+) (\w+)`).FindAllStringSubmatch(textOf(t, served), -1)
 	if len(metrics) == 0 {
@@ -138,38 +108,45 @@ func runTutorial(t *testing.T) {
 	}
 }
 
-// pageScript returns the commands of a standalone page, and what they must print. It leaves out the fragments of Go,
-// and the excerpts, whose names are paths in the repository.
-func pageScript(t *testing.T, page string) (string, []string) {
+// pageScript returns the commands of a standalone page, after those of install.md to which the page refers.
+// It leaves out the fragments of Go, and the excerpts, whose names are paths in the repository.
+func pageScript(t *testing.T, page string) *manualScript {
 	t.Helper()
-	return tutorialCommands(t, page, func(b readmeBlock) bool {
+	s := &manualScript{t: t}
+	file := filepath.Join(repositoryRoot(t), "docs", page)
+	if strings.Contains(textOf(t, file), "install.md#install-rivven-node") {
+		s.add(installPage, inSection("Install rivven-node"))
+	}
+	if slices.ContainsFunc(blocksOf(t, file), func(b readmeBlock) bool { return b.saveAs == "main.go" }) {
+		s.createModule()
+	} else {
+		s.run(`cd "$(mktemp -d)"`)
+	}
+	s.add(page, func(b readmeBlock) bool {
 		return b.language != "go" || !isFragment(b) && !strings.Contains(b.saveAs, "/")
 	})
+	return s
 }
 
 func runPage(t *testing.T, page string) {
 	needPrograms(t, "curl")
-	script, want := pageScript(t, page)
-	if strings.Contains(script, "kcat ") {
+	s := pageScript(t, page)
+	if strings.Contains(s.commands, "kcat ") {
 		needPrograms(t, "kcat")
 	}
-	if strings.Contains(script, "$issuer") {
+	if strings.Contains(s.commands, "$issuer") {
 		needPrograms(t, "openssl")
 		issuer := signintest.StartPlainIssuer(t).URL
-		script = fmt.Sprintf("issuer=%[1]s token_url=%[1]s/token secret=any\n", issuer) + script
+		s.commands = fmt.Sprintf("issuer=%[1]s token_url=%[1]s/token secret=any\n", issuer) + s.commands
 	}
-	out := runCommands(t, script)
-	for _, text := range want {
-		if !strings.Contains(out, strings.TrimSpace(text)) {
-			t.Errorf("the commands didn't print:\n%s", text)
-		}
-	}
+	s.check()
 }
 
 // checkExcerpts checks that the blocks of some pages are part of the examples that they name.
 func checkExcerpts(t *testing.T) {
 	root := repositoryRoot(t)
-	for _, page := range []string{"docs/cluster/raft.md", "docs/cluster/membership.md", "docs/cluster/remote.md", "docs/cluster/from-protoactor.md"} {
+	for _, name := range []string{"raft", "membership", "remote", "from-protoactor", "saving-state"} {
+		page := "docs/cluster/" + name + ".md"
 		for _, b := range slices.DeleteFunc(goBlocksOf(t, page), isFragment) {
 			if !strings.Contains(textOf(t, filepath.Join(root, b.saveAs)), b.text) {
 				t.Errorf("%s:%d differs from %s: copy it from there", page, b.line, b.saveAs)
@@ -254,6 +231,30 @@ func checkNamesInDocs(t *testing.T) {
 			if !strings.Contains(reference, "`"+m[1]+"`") {
 				t.Errorf("%s: there is no metric %s", page, m[1])
 			}
+		}
+	}
+}
+
+// checkErrorTexts checks that the source contains the messages in the headings of the page on troubleshooting.
+// A "…" in them stands for a value.
+func checkErrorTexts(t *testing.T) {
+	root := repositoryRoot(t)
+	var sources []string
+	for _, file := range sourceFiles(t, ".go") {
+		if !strings.HasSuffix(file, "_test.go") {
+			sources = append(sources, textOf(t, filepath.Join(root, file)))
+		}
+	}
+	page := textOf(t, filepath.Join(root, "docs", "operate", "troubleshooting.md"))
+	headings := regexp.MustCompile("(?m)^### `(.+)`$").FindAllStringSubmatch(page, -1)
+	if len(headings) == 0 {
+		t.Error("troubleshooting.md has no messages")
+	}
+	for _, heading := range headings {
+		message := regexp.MustCompile("[\"`].*" + strings.ReplaceAll(regexp.QuoteMeta(heading[1]), "…", ".*%.+"))
+		longest := slices.MaxFunc(strings.Split(heading[1], "…"), func(a, b string) int { return len(a) - len(b) })
+		if !slices.ContainsFunc(sources, func(s string) bool { return strings.Contains(s, longest) && message.MatchString(s) }) {
+			t.Errorf("troubleshooting.md: no string in the source says %q", heading[1])
 		}
 	}
 }

@@ -22,6 +22,7 @@ const readmeTimeout = 15 * time.Minute
 
 // readmeShell precedes the commands of a page. It replaces some of them: a development cluster runs in the
 // background until the next one starts, which stops it as with Ctrl-C; the tests of this repository are skipped;
+// its programs are built into the script's own directory, as if that were the clone;
 // and a new module takes its dependencies from the disk if they are there.
 // Once such a module has found all its imports, it joins a workspace with this repository,
 // because Go would compile our packages again for the version that it requires.
@@ -72,6 +73,7 @@ go() {
 		start_dev 1 "$@"
 		command go run "$2" wait --nodes 3 --timeout 5m
 		;;
+	"build -o bin/ ./node/"*) command go build -C "$tree" -o "$PWD/bin/" "${@:4}" ;;
 	"mod init "*)
 		command go "$@"
 		cp "$tree/go.sum" .
