@@ -1,20 +1,44 @@
-// Package ringactor assigns partitions to the nodes of a cluster, and runs durable actors on them. Apps are written
-// with this package, and may use either half without the other.
+// Package ringactor shards actors and data over the nodes of a cluster. Apps are written with this package.
+// A kind is a type of actor, like an entity type in Akka. Choose the function that declares yours:
+//
+//   - One always-on actor for each partition: [PerPartition].
+//   - Virtual actors (grains) by key, with their state in memory: [Actors].
+//   - One actor or function in the whole cluster: [Singleton] and [SingletonFunc].
+//   - Durable actors by key, whose state the cluster replicates and stores: [Define].
+//   - A replicated state machine of your own: [Machine], with [Apply] for commands and [Read] for queries.
+//   - A replicated log: [github.com/hupe1980/rivven-cluster/ringactor/topiclog].
+//
+// Package node/cli turns the kinds into a program, and node.Start embeds a node in a program of your own.
+// A kind runs on the nodes that register it, and any node can send to it.
+//
+// # Ordinary actors
+//
+// Ordinary actors are protoactor actors that the cluster places, finds and rebalances. This spreads twelve of them
+// over the nodes:
+//
+//	feeds := ringactor.PerPartition("feed", 12, actor.PropsFromProducer(newFeed))
+//	cli.MainWith(cli.App{Kinds: []ringactor.Kind{feeds}})
+//
+// An actor must not wait, so it sends to [Kind.PID]. Other code calls [Request], which waits for the reply:
+//
+//	ctx.Send(feeds.PID("TEA"), order) // to the actor of that key's partition
+//
+// [IdentityOf] returns an actor's key, partition and fencing token. For pub/sub, any actor can [Subscribe] to a
+// subject, and any code can [Publish] to it.
 //
 // # Partitions and topics
 //
 // The partition manager decides which nodes store each partition, and repairs that when nodes fail, join or leave.
 // Its decisions are in the metadata, which Raft replicates. A topic is a set of partitions whose data your app
-// stores. The manager chooses their leaders too, and knows which replicas are in sync.
+// stores. The manager chooses their leaders too, and tracks their in-sync replicas.
 //
-//   - Replicate a log of events: [github.com/hupe1980/rivven-cluster/ringactor/topiclog].
 //   - Replicate data of your own: [Topics] and [github.com/hupe1980/rivven-cluster/ringactor/topic].
 //   - Map keys to nodes without consensus: [github.com/hupe1980/rivven-cluster/ringactor/ring].
 //
 // # Durable actors
 //
-// A kind is a set of partitions whose data the cluster stores, each in a Raft group of its own. It holds
-// durable actors, which any node reaches by key. The rest of this page is about kinds.
+// The cluster stores the states of a durable kind, with one Raft group for each partition. Any node reaches a
+// durable actor by its key. The rest of this page is about durable kinds.
 //
 // [Define] declares a kind of actor with its state, and [Handle] gives it a method. States, inputs and
 // results are plain Go values:
@@ -28,9 +52,8 @@
 //		return len(cart.Items), nil
 //	})
 //
-// Package node/cli turns the kinds into a program, and node.Start embeds a node in a program of your
-// own. On any node n, [Method.Request] then calls a key, and returns once the new state is on the
-// disks of a majority:
+// On any node n, [Method.Request] calls a key, and returns once a majority of the replicas has fsynced
+// the new state:
 //
 //	cli.MainWith(cli.App{Kinds: []ringactor.Kind{carts.Kind}})
 //
@@ -90,15 +113,6 @@
 //
 // [Durable] defines a kind whose states and messages are protobuf messages. Such a kind uses [Request],
 // [Activity], [Items], [Scan], [Watch], [On], [Expose] and [Renamed].
-//
-// # Ordinary actors and state machines
-//
-// [Actors] places protoactor actors by key, with their state in memory. [Singleton] and [SingletonFunc]
-// run one in the whole cluster, and [PerPartition] one for each partition. [IdentityOf] returns an actor's key,
-// partition and fencing token. An actor must not wait, so it sends its requests to [Kind.PID]. Any actor can [Subscribe] to a subject, and any code can
-// [Publish] to it.
-//
-// [Machine] replicates a state machine of your own, to which [Apply] sends commands and [Read] queries.
 //
 // # What apps don't need
 //
