@@ -194,7 +194,9 @@ type Partitioning struct {
 	// replicas than there are members is refused. Default 3. [partitioning.replication_factor]
 	ReplicationFactor int
 
-	// FailoverGrace is the time that a dead member has to come back before its partitions move.
+	// FailoverGrace is how long after SWIM has declared a node dead the metadata marks it as dead. Its untracked topics
+	// then get new leaders, ReplacementDelay starts, and a client node is forgotten. Unclean elections wait as long.
+	// It doesn't delay the failover of logs or kinds.
 	// Default 15 s. [partitioning.failover_grace_ms]
 	FailoverGrace time.Duration
 

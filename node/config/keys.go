@@ -49,11 +49,11 @@ var settings = []setting{
 
 	{"budget.log_mib", func(c *Config) any { return &c.Budget.LogMiB }, "MiB of log entries that all groups of the node keep together. Their files take up to three times as much.\nDefault: an eighth of the disk.", "1024"},
 	{"budget.state_mib", func(c *Config) any { return &c.Budget.StateMiB }, "MiB of state that all groups of the node keep together. At the budget, writes that grow the state are refused.\nIts files take up to three times as much. Default: a fifth of the disk.", "16384"},
-	{"budget.memory_mib", func(c *Config) any { return &c.Budget.MemoryMiB }, "The same for the state that is in memory: that of the metadata and of state machines.\nDefault: a quarter of the memory, at most an eighth of the disk.", "512"},
+	{"budget.memory_mib", func(c *Config) any { return &c.Budget.MemoryMiB }, "The same for the state that is in memory, which is the metadata and the state machines.\nDefault: a quarter of the memory, at most an eighth of the disk.", "512"},
 	{"budget.cache_mib", func(c *Config) any { return &c.Budget.CacheMiB }, "MiB of memory for durable kinds, whose state is on disk.\nDefault: 64, at most a sixteenth of the memory and a 64th of the disk.", "64"},
 
 	{"remote.bulk_kib_per_second", func(c *Config) any { return &c.Remote.BulkRate }, "The limit for sending snapshots and other large state to each peer, in KiB per second. Default: none.", "102400"},
-	{"remote.tcp", func(c *Config) any { return (*tcpSetting)(&c.Remote) }, "true sends requests, replicated data and snapshots over TCP to the nodes that have it too, which takes less processor\ntime. It listens on the port of bind_address, or on the one that you give instead of true. UDP is still needed. Default: false.", "true"},
+	{"remote.tcp", func(c *Config) any { return (*tcpSetting)(&c.Remote) }, "true sends requests, replicated data and snapshots over TCP to the nodes that have it too, which takes less CPU.\nIt listens on the port of bind_address, or on the one that you give instead of true. UDP is still needed. Default: false.", "true"},
 
 	{"gossip.bind_port", func(c *Config) any { return &c.Gossip.BindPort }, "The UDP port of probes and gossip. The port of bind_address is allowed and shares its socket; -1 takes any free port.", ""},
 	{"gossip.known_peers", func(c *Config) any { return &c.Gossip.KnownPeers }, "Gossip addresses of any members, through which the node joins: host:port or id@host:port.", "[\"node2:7946\"]"},
@@ -63,7 +63,13 @@ var settings = []setting{
 
 	{"partitioning.virtual_nodes", func(c *Config) any { return &c.Partitioning.VirtualNodes }, "The number of points of each member on the hash ring.", ""},
 	{"partitioning.replication_factor", func(c *Config) any { return &c.Partitioning.ReplicationFactor }, "The number of replicas of a partition, if its topic does not set it.", ""},
-	{"partitioning.failover_grace_ms", func(c *Config) any { return &c.Partitioning.FailoverGrace }, "How long a dead member may take to come back before its partitions move.", ""},
+	{
+		"partitioning.failover_grace_ms", func(c *Config) any { return &c.Partitioning.FailoverGrace },
+		"How long after SWIM has declared a node dead the metadata marks it as dead. Its untracked topics then get\n" +
+			"new leaders, replacement_delay_ms starts, and a client node is forgotten. Unclean elections wait as long.\n" +
+			"It doesn't delay the failover of logs or kinds: gossip.profile and raft.profile control that.",
+		"",
+	},
 	{"partitioning.replacement_delay_ms", func(c *Config) any { return &c.Partitioning.ReplacementDelay }, "How long a member may be away before its replicas are created on others, and before an unclean election gives up its data. Longer than a restart.", ""},
 
 	{"tls.ca", func(c *Config) any { return &c.TLS.CA }, "The cluster's CA certificate. Default: <data_dir>/tls/ca.pem.", "rivven-data/node1/tls/ca.pem"},
@@ -72,7 +78,13 @@ var settings = []setting{
 
 	{"admin.bind_address", func(c *Config) any { return &c.Admin.Bind }, "Where the admin API listens (HTTP); \"off\" disables it. Addresses other than loopback require a token_file.", ""},
 	{"admin.health_address", func(c *Config) any { return &c.Admin.HealthBind }, "A second address that serves only /livez, /readyz and /metrics, without TLS.", "\"0.0.0.0:9095\""},
-	{"admin.token_file", func(c *Config) any { return &c.Admin.TokenFile }, "The file with the tokens that requests to the admin API must carry, one per line: ROLE NAME TOKEN. The roles are\nadmin and read-only; \"rivven-node access create\" makes such lines. The file is read again when it changes.", "/etc/rivven/tokens"},
+	{
+		"admin.token_file", func(c *Config) any { return &c.Admin.TokenFile },
+		"The file with the credentials for the admin API and the Kafka port, one per line: ROLE NAME TOKEN. A role is\n" +
+			"admin, read-only, or limited to some kinds, key prefixes, or topics and consumer groups.\n" +
+			"\"rivven-node access create\" makes such lines. The file is read again when it changes.",
+		"/etc/rivven/tokens",
+	},
 	{
 		"admin.oauth_audiences", func(c *Config) any { return &c.Admin.OAuthAudiences },
 		"An OAuth token must be meant for one of these audiences. Its issuer and its subject stand in the\n" +
@@ -85,9 +97,9 @@ var settings = []setting{
 	},
 	{"admin.audit_file", func(c *Config) any { return &c.Admin.AuditFile }, "The file that records who changed what through the admin API, and refused requests, as JSON lines; or \"stderr\".", "/var/log/rivven/audit.jsonl"},
 
-	{"logs.topics", func(c *Config) any { return &c.Logs.Topics }, "The pattern of the topics whose events this node stores. Default: none, but \"*\" if kafka.bind_address\nis set and the program declares no topics itself.", "\"*\""},
-	{"logs.dir", func(c *Config) any { return &c.Logs.Dir }, "The folder of those events. A relative path begins in data_dir. Default: events.", "/mnt/events"},
-	{"logs.defaults", func(c *Config) any { return &c.LogDefaults }, "What a new log gets for log.backup, log.max_age and log.max_bytes, unless it has its own value. Default: nothing.", "{log.max_age: 7d}"},
+	{"logs.topics", func(c *Config) any { return &c.Logs.Topics }, "The pattern of the topics whose records this node stores. Default: none, but \"*\" if kafka.bind_address\nis set and the program declares no topics itself.", "\"*\""},
+	{"logs.dir", func(c *Config) any { return &c.Logs.Dir }, "The folder of those records. A relative path begins in data_dir. Default: events.", "/mnt/events"},
+	{"logs.defaults", func(c *Config) any { return &c.LogDefaults }, "What a new log gets for log.backup, log.max_age and log.max_bytes, unless it has its own value.\nDefault: nothing, so the retention is unlimited.", "{log.max_age: 7d}"},
 
 	{"kafka.bind_address", func(c *Config) any { return &c.Kafka.Bind }, "Where the node listens for Kafka's clients. Addresses other than loopback use TLS, and require\nadmin.token_file. Default: nowhere.", "\"127.0.0.1:9092\""},
 	{"kafka.advertise_address", func(c *Config) any { return &c.Kafka.Advertise }, "The address that clients are told to use: this node's, or one that all nodes share.\nDefault: the host of kafka.bind_address, or else of advertise_address, with the port of kafka.bind_address.", "\"node1:9092\""},
@@ -98,13 +110,13 @@ var settings = []setting{
 	{"kafka.tls_min_version", func(c *Config) any { return &c.Kafka.MinTLSVersion }, "The oldest version of TLS that Kafka's clients may use: \"1.2\" or \"1.3\". Default: \"1.2\".", "\"1.3\""},
 	{
 		"kafka.max_connections", func(c *Config) any { return &c.Kafka.MaxConnections },
-		"How many clients may be signed in at this node. Beyond that, the user with the most gives way.\n" +
+		"The limit on authenticated connections to this node. Beyond it, the user with the most loses one.\n" +
 			"Default: 4,096 for each GiB of memory, up to 65,536. The limit of open files can lower either number.",
 		"20000",
 	},
 	{
 		"kafka.replicas_per_node", func(c *Config) any { return &c.Kafka.ReplicasPerNode },
-		"Once the nodes have so many replicas of partitions on average, the largest team can't create more.\n" +
+		"Once the nodes have this many partition replicas on average, the heaviest tenant can't create more.\n" +
 			"Default: 10,000.",
 		"20000",
 	},

@@ -57,7 +57,7 @@ cluster:
     # MiB of state that all groups of the node keep together. At the budget, writes that grow the state are refused.
     # Its files take up to three times as much. Default: a fifth of the disk.
     # state_mib: 16384
-    # The same for the state that is in memory: that of the metadata and of state machines.
+    # The same for the state that is in memory, which is the metadata and the state machines.
     # Default: a quarter of the memory, at most an eighth of the disk.
     # memory_mib: 512
     # MiB of memory for durable kinds, whose state is on disk.
@@ -67,8 +67,8 @@ cluster:
   remote:
     # The limit for sending snapshots and other large state to each peer, in KiB per second. Default: none.
     # bulk_kib_per_second: 102400
-    # true sends requests, replicated data and snapshots over TCP to the nodes that have it too, which takes less processor
-    # time. It listens on the port of bind_address, or on the one that you give instead of true. UDP is still needed. Default: false.
+    # true sends requests, replicated data and snapshots over TCP to the nodes that have it too, which takes less CPU.
+    # It listens on the port of bind_address, or on the one that you give instead of true. UDP is still needed. Default: false.
     # tcp: true
 
   gossip:
@@ -92,7 +92,9 @@ cluster:
     virtual_nodes: 128
     # The number of replicas of a partition, if its topic does not set it.
     replication_factor: 3
-    # How long a dead member may take to come back before its partitions move.
+    # How long after SWIM has declared a node dead the metadata marks it as dead. Its untracked topics then get
+    # new leaders, replacement_delay_ms starts, and a client node is forgotten. Unclean elections wait as long.
+    # It doesn't delay the failover of logs or kinds: gossip.profile and raft.profile control that.
     failover_grace_ms: 15000
     # How long a member may be away before its replicas are created on others, and before an unclean election gives up its data. Longer than a restart.
     replacement_delay_ms: 300000
@@ -110,8 +112,9 @@ cluster:
     bind_address: "127.0.0.1:9094"
     # A second address that serves only /livez, /readyz and /metrics, without TLS.
     # health_address: "0.0.0.0:9095"
-    # The file with the tokens that requests to the admin API must carry, one per line: ROLE NAME TOKEN. The roles are
-    # admin and read-only; "rivven-node access create" makes such lines. The file is read again when it changes.
+    # The file with the credentials for the admin API and the Kafka port, one per line: ROLE NAME TOKEN. A role is
+    # admin, read-only, or limited to some kinds, key prefixes, or topics and consumer groups.
+    # "rivven-node access create" makes such lines. The file is read again when it changes.
     # token_file: /etc/rivven/tokens
     # An OAuth token must be meant for one of these audiences. Its issuer and its subject stand in the
     # token_file. Default: the cluster's name.
@@ -122,12 +125,13 @@ cluster:
     # audit_file: /var/log/rivven/audit.jsonl
 
   logs:
-    # The pattern of the topics whose events this node stores. Default: none, but "*" if kafka.bind_address
+    # The pattern of the topics whose records this node stores. Default: none, but "*" if kafka.bind_address
     # is set and the program declares no topics itself.
     # topics: "*"
-    # The folder of those events. A relative path begins in data_dir. Default: events.
+    # The folder of those records. A relative path begins in data_dir. Default: events.
     # dir: /mnt/events
-    # What a new log gets for log.backup, log.max_age and log.max_bytes, unless it has its own value. Default: nothing.
+    # What a new log gets for log.backup, log.max_age and log.max_bytes, unless it has its own value.
+    # Default: nothing, so the retention is unlimited.
     # defaults: {log.max_age: 7d}
 
   kafka:
@@ -148,10 +152,10 @@ cluster:
     # tls_key: /etc/rivven/kafka.key
     # The oldest version of TLS that Kafka's clients may use: "1.2" or "1.3". Default: "1.2".
     # tls_min_version: "1.3"
-    # How many clients may be signed in at this node. Beyond that, the user with the most gives way.
+    # The limit on authenticated connections to this node. Beyond it, the user with the most loses one.
     # Default: 4,096 for each GiB of memory, up to 65,536. The limit of open files can lower either number.
     # max_connections: 20000
-    # Once the nodes have so many replicas of partitions on average, the largest team can't create more.
+    # Once the nodes have this many partition replicas on average, the heaviest tenant can't create more.
     # Default: 10,000.
     # replicas_per_node: 20000
     # If a client asks for a topic that doesn't exist, it is created with so many partitions. Default: it is refused.

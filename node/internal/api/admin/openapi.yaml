@@ -4,14 +4,22 @@ info:
   description: |
     Served by every node of a cluster, by default on 127.0.0.1:9094. Any node answers any request: writes and linearizable
     reads are forwarded to the leader. Every failure is an Error with a stable code. A write that is answered with the code
-    unknown_outcome may or may not take effect: read before writing again. Without tokens, only the node's own user and
-    root are served, except for /livez, /readyz and /metrics. Where tokens are configured, GET requests need the
-    role read-only, all others and GET /v1/backup the role admin. Reading keys, locks and leases needs
-    read-only+states. The messages and events of a kind need the role
-    admin or a token for that kind. A token for prefixes may use keys, transactions, changes and locks within them, and
-    its own leases. admin.health_address serves /livez, /readyz and
-    /metrics alone, to anybody. On loopback there is /debug/pprof as well. All other routes refuse parameters, bodies
-    and conditions of writes that are not described here.
+    unknown_outcome may or may not take effect: read before writing again. Routes refuse parameters, bodies and
+    conditions of writes that are not described here, except for probes, metrics and profiles.
+
+    To authenticate, send the header `Authorization: Bearer TOKEN`, with a secret token or an OAuth access token.
+    A cluster without tokens serves only the node's own user and root, except for /livez, /readyz and /metrics.
+    admin.health_address serves those three routes to anybody. On loopback there is /debug/pprof as well.
+
+    The token's role authorizes the request:
+
+    - admin may use every route.
+    - read-only may use the GET routes that return no users' data, except for backups, debug bundles, profiles and
+      /v1/users. Reading keys, states, locks and leases needs read-only+states.
+    - A role for kinds may call those kinds or follow their events.
+    - A role for prefixes may use keys, transactions, changes and locks within them, and its own leases.
+    - A role for Kafka clients may list and describe its own topics, groups and transactions. It may read the records
+      of the topics that it may consume, and write to those that it may produce to.
   license: {identifier: Apache-2.0, name: Apache-2.0}
   title: rivven-node admin API
   version: '1'
