@@ -23,7 +23,7 @@ var (
 	Stopping = declare(Type{
 		Cause: "stopping", ExitCode: 13, Impact: Unavailable,
 		Summary: "the node is about to stop",
-		Link:    "operate/health.md#one-node-after-the-other",
+		Link:    "operate/health.md#rolling-restart",
 	})
 	NoLeader = declare(Type{
 		Cause: "no_leader", ExitCode: 14, Impact: Unavailable,
@@ -492,7 +492,7 @@ var (
 	ConsumerStuck = declare(Type{
 		Cause: "consumer_stuck", ExitCode: 68,
 		Summary: "a consumer of a log keeps failing, or lacks its cursor or topic",
-		Link:    "cluster/consumers.md#see-and-steer-consumers",
+		Link:    "cluster/consumers.md#consumer-lag-and-offset-resets",
 		Alert: &Alert{
 			Name: "RivvenConsumerStuck", For: 5 * time.Minute,
 			Description: "The later events of the partition wait, and the retention may remove them. Other partitions go on.",
@@ -501,7 +501,7 @@ var (
 	ProducerStopped = declare(Type{
 		Cause: "producer_stopped", ExitCode: 69, Impact: Advisory,
 		Summary: "a producer refuses events after a failure",
-		Link:    "cluster/consumers.md#when-events-fail",
+		Link:    "cluster/consumers.md#when-records-fail",
 		Alert: &Alert{
 			Name: "RivvenProducerStopped", For: time.Minute,
 			Description: "The app's events for a partition aren't stored until it resumes the producer.",
@@ -619,7 +619,7 @@ var (
 	ReadersHeldBack = declare(Type{
 		Cause: "readers_held_back", ExitCode: 82, Impact: Advisory,
 		Summary: "a transaction of logs has been open for five minutes",
-		Link:    "operate/transactions.md#a-transaction-holds-readers-back",
+		Link:    "operate/transactions.md#a-hanging-transaction-blocks-consumers",
 		Alert: &Alert{
 			Name: "RivvenReadersHeldBack", For: time.Minute,
 			Description: "Readers of committed records get nothing after its first record in a partition.",
@@ -628,7 +628,7 @@ var (
 	TopicMinimumLow = declare(Type{
 		Cause: "topic_minimum_low", ExitCode: 83, Impact: Advisory,
 		Summary: "a minority of a topic's copies can acknowledge writes",
-		Link:    "cluster/managing-topics.md#change-the-number-of-copies",
+		Link:    "cluster/managing-topics.md#change-the-replication-factor",
 		Alert: &Alert{
 			Name: "RivvenTopicMinimumLow", For: 30 * time.Minute,
 			Description: "While other replicas are away, the loss of one disk can cost acknowledged writes.",
