@@ -263,7 +263,7 @@ func (a *activation) take() any {
 	a.tellSend(m)
 	a.origin = origin{m, m.content, m.headers}
 	m.content = content{}
-	m.begun.Store(true)
+	m.begunBy.Store(a.identity.Token)
 	envelope := &actor.MessageEnvelope{Message: decoded, Sender: m.sender}
 	m.headers.AddTo(envelope)
 	m.trace.AddTo(envelope)

@@ -141,7 +141,7 @@ func (h *handovers) endStopTime(ctx actor.Context, d *departure) {
 			h.keys.leaveBehind(ctx, a)
 		}
 	}
-	h.keys.failUnanswered(ctx, d.began)
+	h.keys.failUnanswered(ctx, d.token)
 }
 
 // continueDeparture ends the departure when no actor runs, and nobody will take further messages.

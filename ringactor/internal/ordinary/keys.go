@@ -335,9 +335,11 @@ func (ks *keyTable) onRequestEnded(ctx actor.Context, k *key, now time.Duration)
 	}
 }
 
-// failUnanswered fails the requests that have arrived until some time, and that an actor has begun.
-func (ks *keyTable) failUnanswered(ctx actor.Context, until time.Duration) {
-	for _, m := range ks.answers.withdrawIf(func(m *message) bool { return m.begun.Load() && m.arrived <= until }) {
+// failUnanswered fails the requests that actors with at most some token have begun. If the server serves again, its new
+// actors may be handling requests that are just as old.
+func (ks *keyTable) failUnanswered(ctx actor.Context, token uint64) {
+	isLeftOver := func(m *message) bool { return m.begunBy.Load() != 0 && m.begunBy.Load() <= token }
+	for _, m := range ks.answers.withdrawIf(isLeftOver) {
 		ks.sessions.reply(m, unknown("the actor was stopped before it answered"))
 		ks.onRequestEnded(ctx, m.key, ks.env.Boot())
 	}

@@ -29,7 +29,7 @@ type message struct {
 	deadline time.Duration   // 0 if it wants no answer
 	sender   *actor.PID      // nil if it wants no answer
 	reply    *protocol.Reply // set by returnAddress when the request is answered
-	begun    atomic.Bool     // an actor has taken the request
+	begunBy  atomic.Uint64   // the token of the actor that has taken the request, or 0
 
 	defaultTimeout bool // the deadline may be extended
 	inherited      bool // it comes from a predecessor's mailbox or stash

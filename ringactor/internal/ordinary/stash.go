@@ -94,7 +94,7 @@ func (c *activationContext) restore(from origin) *message {
 	m.content = from.content
 	m.headers = from.headers
 	m.inherited, m.exempt = true, true
-	m.begun.Store(false)
+	m.begunBy.Store(0)
 	return m
 }
 
