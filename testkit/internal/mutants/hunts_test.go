@@ -85,7 +85,7 @@ func packageOf(hunt string) string {
 // usesKit is false for a test in an internal package, which the kit itself may import. Such a hunt has no seeds.
 // The groups of Kafka's clients are an exception, because only a test below node/ can reach them. Their server runs outside the kit.
 func usesKit(hunt string) bool {
-	if strings.HasPrefix(hunt, "../node/kafka/") {
+	if strings.HasPrefix(hunt, "../node/kafka/") || strings.HasPrefix(hunt, "../ringactor/metadata/") {
 		return false
 	}
 	return !strings.Contains(hunt, "/internal/") || strings.Contains(hunt, "/kafkagroups/")

@@ -233,6 +233,22 @@ func TestFaultyCredentialsAreRefused(t *testing.T) {
 }
 
 // The key of a subject is the hash of "22 https://issuer.invalidanna".
+// A restore and a recovery both give the cluster a new id.
+func TestUsersOfAnotherClusterNeedAConfirmation(t *testing.T) {
+	b := newBench(t, root, root)
+	b.must(b.change(func(r *users.Registry) error { return r.Create("ann", secret("ann", access.ReadOnly)) }))
+	b.expect(map[string]access.Role{"ann": access.ReadOnly})
+	b.cluster = "c2"
+	b.nodes = newBench(t, root, root).nodes
+	for _, tokens := range b.nodes {
+		tokens.FollowCluster()
+	}
+	b.must(b.apply(&metadata.SetConfig{Key: "any", Value: []byte("change")}))
+	b.expect(map[string]access.Role{"ann": ""})
+	b.must(b.change(func(r *users.Registry) error { return r.Confirm(nil) }))
+	b.expect(map[string]access.Role{"ann": access.ReadOnly})
+}
+
 func TestGoldenUsersOpen(t *testing.T) {
 	const file = root + "admin ann revoked\nadmin bob of-a-closed-name\nadmin anna oauth https://issuer.invalid anna\n"
 	b := newBench(t, file, file)
