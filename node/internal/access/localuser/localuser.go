@@ -1,9 +1,7 @@
 // Package localuser asks the operating system who has opened a TCP connection from this machine. A node without tokens
 // serves only its own user and root, because they could read its files anyway.
 //
-// Linux answers for a single connection. macOS, FreeBSD and Windows only list all connections of the machine. (FreeBSD
-// has a direct question too, but only for root.) Other systems, and some sandboxes, don't tell at all. Their clients
-// need package localsecret.
+// Only Linux is asked. On other systems, and in sandboxes that hide sockets, clients need package localsecret.
 package localuser
 
 import (
@@ -11,22 +9,17 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"runtime"
 	"sync"
 	"syscall"
 )
 
 // User is who has opened a connection.
 type User struct {
-	// Name is the user's id, or on Windows its SID. It is empty if the system doesn't tell.
+	// Name is the user's id. It is empty if the system doesn't tell.
 	Name string
-	// IsTrusted is true for this process's own user, and for root or an administrator of Windows.
+	// IsTrusted is true for this process's own user, and for root.
 	IsTrusted bool
 }
-
-// errNotFound is also the answer for a socket that its process has closed. Systems report those as root's, so anybody
-// could otherwise send a request and hang up.
-var errNotFound = errors.New("no process of this machine has its other end")
 
 // A lookup returns the owner of the socket that has the address own, and is connected to peer.
 type lookup func(own, peer netip.AddrPort) (User, error)
@@ -63,11 +56,10 @@ func (c *chooser) check(local, remote net.Addr) (user User, _ error) {
 	return user, nil
 }
 
-// IsReliable reports whether the system is known to name the user of every local connection. The trial of a lookup
-// shows that only on Linux. macOS 27 passes it, but shows a process only its own sockets.
+// IsReliable reports whether the system names the user of every local connection.
 func IsReliable() bool {
 	find, _ := system.choose()
-	return find != nil && runtime.GOOS == "linux"
+	return find != nil
 }
 
 // plain returns an address without a zone, and an IPv4 address in its own form.

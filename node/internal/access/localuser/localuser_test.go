@@ -2,12 +2,10 @@ package localuser
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"net"
 	"net/netip"
 	"os"
-	"slices"
 	"syscall"
 	"testing"
 )
@@ -41,7 +39,6 @@ func connect(t *testing.T, address string, dial dialer) (client, accepted net.Co
 	return client, accepted
 }
 
-// This is also the test of the layouts, on the systems that have them.
 func TestTheSystemNamesTheOwnUser(t *testing.T) {
 	if len(lookups) == 0 {
 		skipOutsideCI(t, "this system doesn't tell who is calling")
@@ -88,72 +85,4 @@ func TestASystemThatDoesNotTellAdmitsNobody(t *testing.T) {
 	if _, err := (&chooser{}).check(accepted.LocalAddr(), accepted.RemoteAddr()); !errors.Is(err, ErrUnknown) {
 		t.Errorf("got %v", err)
 	}
-}
-
-func record(size int, sort uint32) []byte {
-	b := make([]byte, (size+7)/8*8)
-	binary.NativeEndian.PutUint32(b, uint32(size))
-	binary.NativeEndian.PutUint32(b[4:], sort)
-	return b
-}
-
-func (l bsdLayout) fill(block, socket []byte, own, peer netip.AddrPort, family, user uint32) {
-	binary.BigEndian.PutUint16(block[l.ownPort:], own.Port())
-	binary.BigEndian.PutUint16(block[l.peerPort:], peer.Port())
-	size := own.Addr().BitLen() / 8
-	copy(block[l.ownAddress+16-size:], own.Addr().AsSlice())
-	copy(block[l.peerAddress+16-size:], peer.Addr().AsSlice())
-	block[l.versionFlags] = map[int]byte{4: 1, 16: 2}[size]
-	binary.NativeEndian.PutUint32(socket[l.family:], family)
-	binary.NativeEndian.PutUint32(socket[l.user:], user)
-}
-
-// Each table has the server's end, a closed socket with the client's addresses, and then the client's end.
-func TestTablesNameTheOwnerOfTheOpenEnd(t *testing.T) {
-	for host, windows := range map[string]windowsLayout{"127.0.0.1": windowsIPv4, "[::1]": windowsIPv6} {
-		client, server := netip.MustParseAddrPort(host+":50000"), netip.MustParseAddrPort(host+":9094")
-		darwin, freeBSD, rows := record(24, 3), record(64, 0), []byte{3, 0, 0, 0}
-		for _, end := range []struct {
-			own, peer     netip.AddrPort
-			family, owner uint32
-		}{{server, client, 2, 7}, {client, server, 0, 0}, {client, server, 2, 501}} {
-			block, socket, both := record(104, 0x10), record(100, 0x01), record(744, 0)
-			darwinLayout.fill(block, socket, end.own, end.peer, end.family, end.owner)
-			darwin = slices.Concat(darwin, block, socket, record(204, 0x20))
-			freeBSDLayout.fill(both, both, end.own, end.peer, end.family, end.owner)
-			freeBSD = append(freeBSD, both...)
-
-			row := make([]byte, windows.size)
-			copy(row[windows.ownAddress:], end.own.Addr().AsSlice())
-			copy(row[windows.peerAddress:], end.peer.Addr().AsSlice())
-			binary.BigEndian.PutUint16(row[windows.ownPort:], end.own.Port())
-			binary.BigEndian.PutUint16(row[windows.peerPort:], end.peer.Port())
-			binary.LittleEndian.PutUint32(row[windows.process:], end.owner)
-			rows = append(rows, row...)
-		}
-		for name, system := range map[string]struct {
-			find  func([]byte, netip.AddrPort, netip.AddrPort) (uint32, error)
-			table []byte
-		}{"macOS": {findInDarwin, darwin}, "FreeBSD": {findInFreeBSD, freeBSD}, "Windows": {windows.find, rows}} {
-			if owner, err := system.find(system.table, client, server); owner != 501 || err != nil {
-				t.Errorf("%s at %s: owner %d, %v", name, host, owner, err)
-			}
-			if owner, err := system.find(system.table, client, client); !errors.Is(err, errNotFound) {
-				t.Errorf("%s at %s: another connection has the owner %d, %v", name, host, owner, err)
-			}
-		}
-	}
-}
-
-func FuzzTablesLackAConnectionWithoutAddresses(f *testing.F) {
-	f.Add(slices.Concat(record(24, 1), record(104, 0x10), record(100, 0x01), record(744, 0)))
-	f.Fuzz(func(t *testing.T, table []byte) {
-		for _, find := range []func([]byte, netip.AddrPort, netip.AddrPort) (uint32, error){
-			findInDarwin, findInFreeBSD, windowsIPv4.find, windowsIPv6.find,
-		} {
-			if _, err := find(table, netip.AddrPort{}, netip.AddrPort{}); !errors.Is(err, errNotFound) {
-				t.Error(err)
-			}
-		}
-	})
 }

@@ -17,6 +17,10 @@ import (
 )
 
 // The table in /proc is for sandboxes that forbid netlink, and for kernels without the module tcp_diag.
+// errNotFound is also the answer for a socket that its process has closed. Linux reports those as root's, so anybody
+// could otherwise send a request and hang up.
+var errNotFound = errors.New("no process of this machine has its other end")
+
 var lookups = []lookup{askKernel, scanProc}
 
 // These mirror the structs inet_diag_sockid, inet_diag_req_v2 and inet_diag_msg: see sock_diag(7).

@@ -3,6 +3,7 @@ package localuser
 import (
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 )
@@ -28,7 +29,7 @@ func unmappedIDOf(mapping, overflow string) string {
 
 // linuxUser trusts nobody with the id that stands for many.
 func linuxUser(id uint32) User {
-	user := userWithID(id)
-	user.IsTrusted = user.IsTrusted && user.Name != unmappedID()
-	return user
+	name := strconv.FormatUint(uint64(id), 10)
+	isOwn := id == 0 || id == uint32(os.Geteuid())
+	return User{Name: name, IsTrusted: isOwn && name != unmappedID()}
 }
