@@ -140,4 +140,15 @@ func TestARestoreBringsNoRevokedUserBack(t *testing.T) {
 	n.fails(grafana, "kinds list", "come from a restore")
 	n.as(n.root, "access confirm --revoke former")
 	expectConfirmed()
+
+	n.stop() // the nodes that a recovery does without may have had a later revocation
+	n.as("", "recover plan --config cluster.yaml --out plan.json")
+	if output := n.as("", "recover apply --config cluster.yaml --plan plan.json"); !strings.Contains(output, "grafana") {
+		t.Errorf("the recovery doesn't list the users:\n%s", output)
+	}
+	n.start()
+	awaitAnswer(n.root, "users_unconfirmed")
+	n.fails(grafana, "kinds list", "come from a restore")
+	n.as(n.root, "access confirm")
+	expectConfirmed()
 }

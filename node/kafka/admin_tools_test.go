@@ -61,6 +61,24 @@ func TestKafkasOwnCommands(t *testing.T) {
 		go c.balance(front)
 		toolbox{c, front.Addr().String(), input, lines}.useAll(1)
 	})
+	t.Run("Quotas", func(t *testing.T) {
+		tokens, settings := filepath.Join(t.TempDir(), "tokens"), filepath.Join(t.TempDir(), "client.properties")
+		must(t, os.WriteFile(tokens, []byte("admin root root\nkafka:produce=orders shop shop\n"), 0o600))
+		must(t, os.WriteFile(settings, []byte("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config="+
+			`org.apache.kafka.common.security.plain.PlainLoginModule required username="root" password="root";`), 0o600))
+		c := startCluster(t, func(cfg *node.Config) { cfg.Admin.TokenFile = tokens })
+		b := toolbox{c, c.address(0), input, lines}
+		run := func(arguments, pattern string) {
+			t.Helper()
+			b.run("configs --entity-type users "+arguments, pattern, "--command-config", settings)
+		}
+		run("--entity-name shop --alter --add-config producer_byte_rate=1000000", "Completed updating config for user shop")
+		run("--entity-name shop --describe", `user-principal 'shop' are producer_byte_rate=1000000\.0`)
+		run("--describe", "user-principal 'shop'")
+		run("--entity-name shop --alter --add-config request_percentage=50", "neither producer_byte_rate nor.* exit 1")
+		run("--entity-name shop --alter --delete-config producer_byte_rate", "Completed updating")
+		run("--describe", "^exit 0")
+	})
 }
 
 // balance hands connections to the nodes in turn.

@@ -40,7 +40,7 @@ func TestAgainstKafka(t *testing.T) {
 	await.Long(t)
 	c := &comparison{theirs: startKafka(t), isUsed: make([]bool, len(intended)), isCompared: map[[2]int16]bool{}}
 	tokenFile := filepath.Join(t.TempDir(), "tokens")
-	must(t, os.WriteFile(tokenFile, []byte("admin any any\n"), 0o600))
+	must(t, os.WriteFile(tokenFile, []byte("admin any any\nread-only limited limited\n"), 0o600))
 	alone := startNodes(t, 1, func(cfg *node.Config) {
 		cfg.Partitioning.ReplicationFactor = 1
 		cfg.Admin.TokenFile = tokenFile
@@ -193,12 +193,7 @@ func (c *comparison) checkComplete(t *testing.T) {
 			t.Errorf("this difference is gone, so remove it from the table and from the manual: %+v", entry)
 		}
 	}
-	// Only a user that exists can have a quota, and the compared clusters have none. TestATeamStaysWithinItsRates has one.
-	needUsers := []kmsg.Key{kmsg.DescribeClientQuotas, kmsg.AlterClientQuotas, kmsg.DescribeUserSCRAMCredentials}
 	for key, r := range c.versions {
-		if slices.Contains(needUsers, key) {
-			continue
-		}
 		for version := r.least; version <= r.most; version++ {
 			if !c.isCompared[[2]int16{key.Int16(), version}] {
 				t.Errorf("no script asks version %d of %s", version, key.Name())

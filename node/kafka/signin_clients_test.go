@@ -6,12 +6,15 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -242,6 +245,39 @@ func TestClientsSignInWithOAuth(t *testing.T) {
 
 	c.revokeClients(clients)
 	c.awaitFailures(`(?i)(authorization|authentication).?(failed|exception)|unexpected data in oauth`, clients)
+}
+
+func TestClientsSignInWhileAnotherTeamComesAndGoes(t *testing.T) {
+	await.Long(t)
+	c := startCompany(t, 3, signintest.StartPlainIssuer(t), nil)
+	clients := c.startClients("", nil)
+	c.awaitRecords("at first", clients)
+	admin := c.adminAs(func() string { return c.issuer.Token("operator") })
+
+	created, err := admin.CreateUser(c.ctx, client.NewUser{Name: "new", Credential: client.NewCredential{Role: "kafka:produce=new-"}})
+	must(t, err)
+	c.awaitRecords("after the first user of the cluster", clients)
+	rotated, err := admin.UpdateUser(c.ctx, "new", client.UserUpdate{Add: &client.NewCredential{}, Rotate: true})
+	must(t, err)
+	c.awaitRecords("after a rotation", clients)
+	if _, err := c.adminAs(func() string { return created.Token }).Status(c.ctx); !errors.Is(err, client.CodeUnauthorized) {
+		t.Errorf("the old token gets %v", err)
+	}
+
+	team := c.adminAs(func() string { return rotated.Token })
+	c.until("the status reports a team that keeps being refused", func() bool {
+		if _, err := team.Topic(c.ctx, "java-orders"); !errors.Is(err, client.CodeForbidden) {
+			t.Fatalf("another team's topic gets %v", err)
+		}
+		<-time.After(time.Second) // the pace of a client that retries
+		status, err := admin.Status(c.ctx)
+		return err == nil && slices.ContainsFunc(status.Diagnosis.Findings, func(f client.Finding) bool {
+			return f.Cause == client.CauseUserRefused && strings.Contains(f.Message, "new")
+		})
+	})
+	_, err = admin.RevokeUser(c.ctx, "new", false)
+	must(t, err)
+	c.awaitRecords("after a revocation", clients)
 }
 
 func TestClientsSignInWithCertificates(t *testing.T) {
