@@ -37,9 +37,25 @@ const (
 type rateMeter struct {
 	mu      sync.Mutex
 	buckets map[Flow]bucket
-	// unreported has this node's bytes since the last TakeUsage. onUsage is called when it gets its first entry.
-	unreported map[Flow]uint64
+	// unreported is nil if nothing was counted since the last TakeUsage. onUsage is called when that changes.
+	unreported *Usage
 	onUsage    func()
+}
+
+// Usage has the bytes that one node has counted.
+type Usage struct {
+	// Moved has the flows with a rate, and Stored what each user has appended to logs.
+	Moved  map[Flow]uint64
+	Stored map[string]uint64
+}
+
+// beginUsage returns nil if nobody takes the usage. The caller holds mu.
+func (m *rateMeter) beginUsage() *Usage {
+	if m.unreported == nil && m.onUsage != nil {
+		m.unreported = &Usage{Moved: map[Flow]uint64{}, Stored: map[string]uint64{}}
+		m.onUsage()
+	}
+	return m.unreported
 }
 
 type bucket struct {
@@ -77,12 +93,10 @@ func (t *Tokens) Charge(f Flow, bytes uint64) time.Duration {
 	m := &t.meter
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if bytes > 0 && m.onUsage != nil {
-		if m.unreported == nil {
-			m.unreported = map[Flow]uint64{}
-			m.onUsage()
+	if bytes > 0 {
+		if usage := m.beginUsage(); usage != nil {
+			usage.Moved[f] += bytes
 		}
-		m.unreported[f] += bytes
 	}
 	return m.charge(f, rate, bytes)
 }
@@ -119,11 +133,14 @@ func (t *Tokens) OnUsage(notify func()) {
 	t.meter.unreported = nil
 }
 
-// TakeUsage returns the bytes that [Tokens.Charge] has counted since the last call.
-func (t *Tokens) TakeUsage() map[Flow]uint64 {
+// TakeUsage returns what [Tokens.Charge] and [Tokens.CountStored] have counted since the last call.
+func (t *Tokens) TakeUsage() Usage {
 	t.meter.mu.Lock()
 	defer t.meter.mu.Unlock()
 	taken := t.meter.unreported
 	t.meter.unreported = nil
-	return taken
+	if taken == nil {
+		return Usage{}
+	}
+	return *taken
 }

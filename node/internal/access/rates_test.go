@@ -44,7 +44,7 @@ func TestARateHoldsForTheWholeCluster(t *testing.T) {
 				all.Go(func() {
 					for time.Now().Before(end) {
 						<-time.After(100 * time.Millisecond)
-						bytes := node.TakeUsage()[flow]
+						bytes := node.TakeUsage().Moved[flow]
 						nodes[(i+1)%3].ChargeReported(flow, bytes)
 						nodes[(i+2)%3].ChargeReported(flow, bytes)
 					}

@@ -74,6 +74,7 @@ type Tokens struct {
 	refusals  refusalLog
 	forbidden refusedUsers
 	meter     rateMeter
+	heldBack  atomic.Pointer[HeldBack]
 
 	// directory is never nil. It changes under mu. caughtUp and trusted are closed when its doubts end.
 	directory         atomic.Pointer[Directory]

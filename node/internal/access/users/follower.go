@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/messages/nodeview"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/access"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -45,7 +46,7 @@ func (*FileChanged) IgnoreDeadLetterLogging() {}
 
 // Props returns the props of a follower, whose id is [Name].
 func Props(cfg Config) *actor.Props {
-	return actor.PropsFromProducer(func() actor.Actor { return &follower{cfg: cfg} }, actors.Named(Name))
+	return actor.PropsFromProducer(func() actor.Actor { return &follower{cfg: cfg, reserve: newReserveKeeper()} }, actors.Named(Name))
 }
 
 // follower hands the users in its node's copy of the metadata to the node's tokens.
@@ -72,7 +73,10 @@ type follower struct {
 	isCaughtUp bool
 	file       uint64 // the fingerprint
 
-	isSubscribed, isStepDue, isReading, isWriting, isStopped bool
+	reserve reserveKeeper
+	heldLog backoff.LogLimit
+
+	isSubscribed, isStepDue, isReportDue, isReading, isWriting, isStopped bool
 }
 
 // step names its follower, because a restarted one has the same address.
@@ -88,6 +92,7 @@ func (f *follower) Receive(ctx actor.Context) {
 		f.log = actors.Of(ctx).Log().Named("users")
 		root, self := ctx.ActorSystem().Root, ctx.Self()
 		f.cfg.Tokens.OnUsage(func() { root.Send(self, &usageBegun{}) })
+		f.cfg.Tokens.SetHeldBack(nil) // nobody would end the lists of a follower that has failed
 		f.reportKey = ReportKey(f.cfg.NodeID)
 		f.file = f.cfg.Tokens.Fingerprint()
 		f.step(ctx)
@@ -103,12 +108,12 @@ func (f *follower) Receive(ctx actor.Context) {
 		f.stepAfter(ctx, 0)
 
 	case *usageBegun:
-		f.env.After(usageInterval, ctx.Self(), &usageDue{})
+		f.reportSoon(ctx)
 	case *usageDue:
 		f.reportUsage(ctx)
 	case *actors.Inbound:
-		if usage, isUsage := m.Message.(*Usage); isUsage {
-			f.onUsage(usage)
+		if usage, isUsage := m.Message.(*Usage); isUsage && m.Peer != nil {
+			f.onUsage(ctx, m.Peer.NodeID, usage)
 		}
 
 	case *actor.Terminated: // another actor takes the group's place

@@ -21,11 +21,16 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Usage has the bytes that a node has moved for users with a rate, since its last message. It has no answer, and a
-// lost one only lets those users exceed their rates for a moment. Feature level 14.
+// Usage has the bytes that a node has counted since its last message. It has no answer. A lost one only lets users exceed
+// their rates, or use the reserve of a disk, for a moment. Feature level 14.
 type Usage struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Flows         []*FlowUsage           `protobuf:"bytes,1,rep,name=flows,proto3" json:"flows,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// flows has the users with a rate.
+	Flows []*FlowUsage `protobuf:"bytes,1,rep,name=flows,proto3" json:"flows,omitempty"`
+	// stored has what any user has appended to logs.
+	Stored []*FlowUsage `protobuf:"bytes,2,rep,name=stored,proto3" json:"stored,omitempty"`
+	// held_back replaces the sender's last list, unless it is absent.
+	HeldBack      *HeldBack `protobuf:"bytes,3,opt,name=held_back,json=heldBack,proto3" json:"held_back,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -67,6 +72,65 @@ func (x *Usage) GetFlows() []*FlowUsage {
 	return nil
 }
 
+func (x *Usage) GetStored() []*FlowUsage {
+	if x != nil {
+		return x.Stored
+	}
+	return nil
+}
+
+func (x *Usage) GetHeldBack() *HeldBack {
+	if x != nil {
+		return x.HeldBack
+	}
+	return nil
+}
+
+// HeldBack lists the users whose records the sender no longer wants, because its disk runs short.
+type HeldBack struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Users         []string               `protobuf:"bytes,1,rep,name=users,proto3" json:"users,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HeldBack) Reset() {
+	*x = HeldBack{}
+	mi := &file_node_internal_access_users_usage_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HeldBack) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HeldBack) ProtoMessage() {}
+
+func (x *HeldBack) ProtoReflect() protoreflect.Message {
+	mi := &file_node_internal_access_users_usage_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HeldBack.ProtoReflect.Descriptor instead.
+func (*HeldBack) Descriptor() ([]byte, []int) {
+	return file_node_internal_access_users_usage_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *HeldBack) GetUsers() []string {
+	if x != nil {
+		return x.Users
+	}
+	return nil
+}
+
 type FlowUsage struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
@@ -78,7 +142,7 @@ type FlowUsage struct {
 
 func (x *FlowUsage) Reset() {
 	*x = FlowUsage{}
-	mi := &file_node_internal_access_users_usage_proto_msgTypes[1]
+	mi := &file_node_internal_access_users_usage_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -90,7 +154,7 @@ func (x *FlowUsage) String() string {
 func (*FlowUsage) ProtoMessage() {}
 
 func (x *FlowUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_access_users_usage_proto_msgTypes[1]
+	mi := &file_node_internal_access_users_usage_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -103,7 +167,7 @@ func (x *FlowUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlowUsage.ProtoReflect.Descriptor instead.
 func (*FlowUsage) Descriptor() ([]byte, []int) {
-	return file_node_internal_access_users_usage_proto_rawDescGZIP(), []int{1}
+	return file_node_internal_access_users_usage_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *FlowUsage) GetUser() string {
@@ -131,9 +195,13 @@ var File_node_internal_access_users_usage_proto protoreflect.FileDescriptor
 
 const file_node_internal_access_users_usage_proto_rawDesc = "" +
 	"\n" +
-	"&node/internal/access/users/usage.proto\x12\x0frivven.users.v1\"9\n" +
+	"&node/internal/access/users/usage.proto\x12\x0frivven.users.v1\"\xa5\x01\n" +
 	"\x05Usage\x120\n" +
-	"\x05flows\x18\x01 \x03(\v2\x1a.rivven.users.v1.FlowUsageR\x05flows\"Q\n" +
+	"\x05flows\x18\x01 \x03(\v2\x1a.rivven.users.v1.FlowUsageR\x05flows\x122\n" +
+	"\x06stored\x18\x02 \x03(\v2\x1a.rivven.users.v1.FlowUsageR\x06stored\x126\n" +
+	"\theld_back\x18\x03 \x01(\v2\x19.rivven.users.v1.HeldBackR\bheldBack\" \n" +
+	"\bHeldBack\x12\x14\n" +
+	"\x05users\x18\x01 \x03(\tR\x05users\"Q\n" +
 	"\tFlowUsage\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1a\n" +
 	"\bconsumes\x18\x02 \x01(\bR\bconsumes\x12\x14\n" +
@@ -151,18 +219,21 @@ func file_node_internal_access_users_usage_proto_rawDescGZIP() []byte {
 	return file_node_internal_access_users_usage_proto_rawDescData
 }
 
-var file_node_internal_access_users_usage_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_node_internal_access_users_usage_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
 var file_node_internal_access_users_usage_proto_goTypes = []any{
 	(*Usage)(nil),     // 0: rivven.users.v1.Usage
-	(*FlowUsage)(nil), // 1: rivven.users.v1.FlowUsage
+	(*HeldBack)(nil),  // 1: rivven.users.v1.HeldBack
+	(*FlowUsage)(nil), // 2: rivven.users.v1.FlowUsage
 }
 var file_node_internal_access_users_usage_proto_depIdxs = []int32{
-	1, // 0: rivven.users.v1.Usage.flows:type_name -> rivven.users.v1.FlowUsage
-	1, // [1:1] is the sub-list for method output_type
-	1, // [1:1] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	2, // 0: rivven.users.v1.Usage.flows:type_name -> rivven.users.v1.FlowUsage
+	2, // 1: rivven.users.v1.Usage.stored:type_name -> rivven.users.v1.FlowUsage
+	1, // 2: rivven.users.v1.Usage.held_back:type_name -> rivven.users.v1.HeldBack
+	3, // [3:3] is the sub-list for method output_type
+	3, // [3:3] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_node_internal_access_users_usage_proto_init() }
@@ -176,7 +247,7 @@ func file_node_internal_access_users_usage_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_internal_access_users_usage_proto_rawDesc), len(file_node_internal_access_users_usage_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   2,
+			NumMessages:   3,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -92,6 +92,9 @@ func (s *Server) authorize(next http.Handler) http.Handler {
 		if principal.Role.IsTeam() {
 			r = withTeam(r, principal)
 		}
+		if needed.records.need == operation.ProduceTopic {
+			r = r.WithContext(context.WithValue(r.Context(), writerKey{}, principal.Name))
+		}
 		if needed.permission == access.Call && principal.Name != "" {
 			r = r.WithContext(callctx.WithPrincipal(r.Context(), principal.Name))
 		}

@@ -87,6 +87,9 @@ func (s recordHandlers) topicIn(r *http.Request) (records.Topic, error) {
 	if limit, err := strconv.Atoi(d.Settings[kafkasettings.MaxMessageBytes]); err == nil {
 		t.MaxBatchBytes = &limit
 	}
+	if writer, _ := r.Context().Value(writerKey{}).(string); writer != "" {
+		t.Disks = diskShare{s.cfg.Tokens, writer, &d}
+	}
 	for i := range d.Partitions {
 		if d.Partitions[i].Leader != 0 {
 			t.Led = append(t.Led, uint32(i))
@@ -98,6 +101,22 @@ func (s recordHandlers) topicIn(r *http.Request) (records.Topic, error) {
 	}
 	return t, nil
 }
+
+// writerKey is the key under which the context of a write has its user's name.
+type writerKey struct{}
+
+// diskShare implements [records.Disks] for one user and one topic.
+type diskShare struct {
+	tokens *access.Tokens
+	user   string
+	topic  *topic.Description
+}
+
+func (s diskShare) Check(partition uint32) error {
+	return s.tokens.CheckDisks(s.user, s.topic.Partitions[partition].InSync, s.topic.MinInSync)
+}
+
+func (s diskShare) Count(bytes int) { s.tokens.CountStored(s.user, bytes) }
 
 // mayBeLog asks the leader of a partition, because an app's own replica would never answer a read.
 func (s topicHandlers) mayBeLog(ctx context.Context, d *topic.Description, number uint32) bool {

@@ -82,6 +82,8 @@ func (t team) censor(e *client.Error) *client.Error {
 	switch partial, isPartial := errors.AsType[*records.PartialWriteError](e.Cause); {
 	case isPartial:
 		message = partial.Error()
+	case errors.Is(e.Cause, access.ErrHeldBack):
+		message = access.ErrHeldBack.Error()
 	case e.Code == client.CodeUnknownOutcome:
 		message = "the cluster hasn't answered, so it is unknown whether the request has taken effect"
 	case e.Code == client.CodeInternal:

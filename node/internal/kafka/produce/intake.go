@@ -1,6 +1,7 @@
 package produce
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -29,6 +30,7 @@ const (
 type intake struct {
 	*Handlers
 	ctx    context.Context
+	user   string
 	append *pendingAppend
 	topic  *cluster.Topic
 	header *kmsg.RecordBatch
@@ -129,6 +131,11 @@ func (in *intake) plan(plain []byte, u *records.Unpacker) (p plan, err error) {
 	if p.Summary, err = records.Check(in.header, plain, &in.topic.Rules); err != nil {
 		return p, err
 	}
+	if !in.topic.IsCompacted || p.Tombstones < p.Count { // tombstones are how a compacted log shrinks
+		if err := in.checkDisks(); err != nil {
+			return p, err
+		}
+	}
 	p.kept, err = in.keptForm(plain, u, p.Summary)
 	if err == nil && p.kept == nil && p.DecodingCost() > maxDecodingCost {
 		err = errcode.Refuse(kerr.MessageTooLarge, "the batch can't be stored as it came, and its %d records with their "+
@@ -136,6 +143,13 @@ func (in *intake) plan(plain []byte, u *records.Unpacker) (p plan, err error) {
 			p.Count, p.DecodingCost()>>20+1, maxDecodingCost>>20)
 	}
 	return p, err
+}
+
+// checkDisks leaves the last room of the disks to the users who have lately written least.
+func (in *intake) checkDisks() error {
+	state, key := &in.Brokers.Current().State, in.append.key
+	inSync := state.Partition(key.Topic, key.Partition).GetIsr()
+	return in.Tokens.CheckDisks(in.user, inSync, int(state.Topic(key.Topic).GetMinIsr()))
 }
 
 func (in *intake) take(plain []byte, u *records.Unpacker) error {
@@ -152,6 +166,7 @@ func (in *intake) take(plain []byte, u *records.Unpacker) error {
 		return errMustWait
 	}
 	a.cost, a.recordCount, a.size, a.plainBytes = cost, p.Count, p.size(len(plain)), len(plain)
+	in.Tokens.CountStored(in.user, cmp.Or(len(p.kept), p.EventBytes))
 	if p.kept == nil {
 		a.plain = in.retain(plain)
 		a.records = records.Decode(a.plain, p.Summary)

@@ -17,6 +17,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/kafkasettings"
 	"github.com/hupe1980/rivven-cluster/internal/messages/ledger"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/fairshare"
+	"github.com/hupe1980/rivven-cluster/node/internal/access"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/budget"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/clock"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/cluster"
@@ -46,6 +47,8 @@ type Handlers struct {
 	Logs    *topiclog.Client
 	Ledger  ledger.Client
 	Meters  *meters.Meters
+	// Tokens may be nil.
+	Tokens *access.Tokens
 	// Batches is the memory for batches whose appends haven't ended.
 	Batches   *budget.Pool
 	Unpackers records.Unpackers
@@ -250,7 +253,8 @@ func (p *produceRequest) fill(a *pendingAppend, t *cluster.Topic, raw []byte) er
 	if err := p.number(a, t, &b, raw); err != nil {
 		return err
 	}
-	return (&intake{Handlers: p.Handlers, ctx: p.Ctx, append: a, topic: t, header: &b, raw: raw}).run()
+	in := intake{Handlers: p.Handlers, ctx: p.Ctx, user: p.Principal.Name, append: a, topic: t, header: &b, raw: raw}
+	return in.run()
 }
 
 // answer waits for all appends, even if the client wants no answer, so that it can't have more requests open than any other.

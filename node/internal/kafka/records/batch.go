@@ -85,7 +85,7 @@ func ParseBatch(raw []byte) (b kmsg.RecordBatch, _ error) {
 
 // A Summary describes checked records.
 type Summary struct {
-	Count, headers int
+	Count, Tombstones, headers int
 	// EventBytes is the most that they take as events.
 	EventBytes int
 	// The records count their times from FirstTime, and latest is the highest. With dropsTimes they get the leader's time instead.
@@ -104,6 +104,9 @@ func (s Summary) with(r *kafkabatch.Reader) Summary {
 	s.Latest = max(s.Latest, millis)
 	s.Count++
 	s.headers += r.Headers
+	if r.Value == nil {
+		s.Tombstones++
+	}
 	s.EventBytes += s.addedBytes + kbin.VarlongLen(millis) + r.ContentBytes // an event has a byte of flags, but no length for its value
 	return s
 }

@@ -59,6 +59,16 @@ type Topic struct {
 	HasRecords, NeedsKeys bool
 	// MaxBatchBytes is its max.message.bytes, or nil if it has none.
 	MaxBatchBytes *int
+	// Disks is nil unless a user writes.
+	Disks Disks
+}
+
+// Disks leaves the last room of the disks to the users who have lately written least.
+type Disks interface {
+	// Check fails if a partition takes no records of the user.
+	Check(partition uint32) error
+	// Count notes the bytes of a write.
+	Count(bytes int)
 }
 
 func (t Topic) checkPartition(number *uint32) error {

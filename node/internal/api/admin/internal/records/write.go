@@ -43,6 +43,9 @@ func (s *Service) Write(ctx context.Context, t Topic, in []client.NewRecord) (*c
 			}
 		}
 	}
+	if err := t.claimDisks(batches); err != nil {
+		return nil, err
+	}
 	firsts, err := s.appendAll(ctx, t, batches)
 	if err != nil {
 		return nil, err
@@ -53,6 +56,25 @@ func (s *Service) Write(ctx context.Context, t Topic, in []client.NewRecord) (*c
 		}
 	}
 	return out, nil
+}
+
+// claimDisks lets tombstones pass, because they are how a compacted log shrinks.
+func (t Topic) claimDisks(batches map[uint32][]topiclog.Record) error {
+	if t.Disks == nil {
+		return nil
+	}
+	bytes := 0
+	for number, batch := range batches {
+		hasValue := slices.ContainsFunc(batch, func(r topiclog.Record) bool { return r.Data != nil })
+		if err := t.Disks.Check(number); err != nil && (hasValue || !t.NeedsKeys) {
+			return err
+		}
+		for _, r := range batch {
+			bytes += sizeOf(&topiclog.Event{Key: r.Key, Headers: r.Headers, Data: r.Data})
+		}
+	}
+	t.Disks.Count(bytes)
+	return nil
 }
 
 // choosePartitions returns the partitions for each record. Only a key of a compacted topic can have several (keys.go).
