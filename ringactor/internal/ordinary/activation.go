@@ -117,6 +117,8 @@ type activation struct {
 	origin      origin // of the message that the actor handles now
 	beginsAwait bool   // the present call of ReenterAfter is that of Await
 	toReplay    int    // how many stashed messages the actor has yet to get since its restart
+	// awaitedSends has an entry for each continuation of Await whose message has no caller.
+	awaitedSends []continuation
 	// stopTimer runs from Stopping until the actor and its work have ended.
 	stopTimer actors.Timer
 
@@ -327,6 +329,9 @@ func (c *activationContext) lifecycle(next actor.ReceiverFunc) actor.ReceiverFun
 		case *actor.Restarting, *actor.Stopping, *actor.Stopped:
 			c.of.ready.Store(false)
 			c.of.ending.Store(true)
+			if _, isStop := envelope.Message.(*actor.Stopping); isStop {
+				c.abandonAwaits()
+			}
 			c.of.forgetAwaits()
 			c.of.limitStop(envelope.Message)
 			switch envelope.Message.(type) {

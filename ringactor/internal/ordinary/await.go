@@ -2,6 +2,7 @@ package ordinary
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -30,6 +31,9 @@ func Await(ctx actor.Context, work func(context.Context) error, then func(error)
 	a.awaits++
 	a.signal(&actor.SuspendMailbox{})
 	from := a.origin
+	if from.message != nil && ctx.Sender() == nil {
+		a.awaitedSends = append(a.awaitedSends, continuation{origin: from, message: ctx.Message()})
+	}
 	a.beginsAwait = true
 	ctx.ReenterAfter(future, func(res any, _ error) {
 		if result, ok := res.(*workResult); ok && instance == a.instance {
@@ -57,6 +61,9 @@ func (a *activation) startWork(ctx actor.Context, timeout time.Duration, work fu
 
 // continueAfter runs in the actor's turn. If then panics, the mailbox stays suspended until the restart.
 func (a *activation) continueAfter(ctx actor.Context, from origin, err error, then func(error)) {
+	if i := slices.IndexFunc(a.awaitedSends, func(c continuation) bool { return c.origin.message == from.message }); i >= 0 {
+		a.awaitedSends = slices.Delete(a.awaitedSends, i, i+1)
+	}
 	a.context.continueWith(from, ctx.Sender(), func() {
 		if then != nil {
 			then(err)
@@ -70,7 +77,16 @@ func (a *activation) continueAfter(ctx actor.Context, from origin, err error, th
 	}
 }
 
+// abandonAwaits is called when the actor stops. A send that it still awaits something for, as when it is left behind,
+// is then reported like one with a continuation of ReenterAfter.
+func (c *activationContext) abandonAwaits() {
+	for _, pending := range c.of.awaitedSends {
+		c.add(pending)
+	}
+}
+
 func (a *activation) forgetAwaits() {
+	a.awaitedSends = nil
 	a.instance++
 	a.awaits = 0
 	a.toReplay = 0

@@ -47,18 +47,23 @@ func (c *activationContext) track(then func(any, error)) func(any, error) {
 	if a.beginsAwait || a.ending.Load() {
 		return then
 	}
-	if c.continuations == nil {
-		c.continuations = map[uint64]continuation{}
-	}
-	c.lastContinuation++
-	id, pending := c.lastContinuation, continuation{origin: a.origin, message: c.Message(), sender: c.Sender()}
-	c.continuations[id] = pending
+	pending := continuation{origin: a.origin, message: c.Message(), sender: c.Sender()}
+	id := c.add(pending)
 	a.continuations.Add(1)
 	return func(result any, err error) {
 		delete(c.continuations, id)
 		defer c.onContinued()
 		c.continueWith(pending.origin, pending.sender, func() { then(result, err) })
 	}
+}
+
+func (c *activationContext) add(pending continuation) (id uint64) {
+	if c.continuations == nil {
+		c.continuations = map[uint64]continuation{}
+	}
+	c.lastContinuation++
+	c.continuations[c.lastContinuation] = pending
+	return c.lastContinuation
 }
 
 func (c *activationContext) onContinued() {
@@ -88,7 +93,7 @@ func (c *activationContext) postponesPoison() bool {
 // dropContinuations reports the messages whose continuations will never run: to the caller if it still waits, and
 // otherwise as dead letters.
 func (c *activationContext) dropContinuations() {
-	why := unknown("the actor was stopped before a continuation of ReenterAfter had run")
+	why := unknown("the actor was stopped before a continuation of ReenterAfter or Await had run")
 	reported := map[*message]bool{}
 	for _, id := range slices.Sorted(maps.Keys(c.continuations)) {
 		pending := c.continuations[id]
