@@ -272,7 +272,7 @@ func TestClientsSignInWhileAnotherTeamComesAndGoes(t *testing.T) {
 		<-time.After(time.Second) // the pace of a client that retries
 		status, err := admin.Status(c.ctx)
 		return err == nil && slices.ContainsFunc(status.Diagnosis.Findings, func(f client.Finding) bool {
-			return f.Cause == client.CauseUserRefused && strings.Contains(f.Message, "new")
+			return f.Cause == client.CauseUserRefused && strings.Contains(f.Message, "new asks for")
 		})
 	})
 	_, err = admin.RevokeUser(c.ctx, "new", false)

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -46,6 +47,9 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, e *client.Error) {
 
 // failCensored is fail for an error of a handler, whose text a team may not see.
 func (s *Server) failCensored(w http.ResponseWriter, r *http.Request, e *client.Error) {
+	if e.Code == client.CodeForbidden {
+		s.cfg.Tokens.NoteForbidden(cmp.Or(teamOf(r).Name, scopeOf(r).principal.Name), s.routeOf(r))
+	}
 	s.failWith(w, r, e, teamOf(r).censor(e))
 }
 
