@@ -34,7 +34,7 @@ var intended = []intention{
 		reason: "We explain more of our refusals.",
 	},
 	{
-		step: "sign-in: the password|metadata: coordinators|transactional-ids: coordinators", field: "*.ErrorMessage", we: "null",
+		step: "sign-in: the password|metadata: coordinators|transactional-ids: coordinators|quotas: *", field: "*.ErrorMessage", we: "null",
 		reason: "Kafka sends a placeholder with its success, which no client reads.",
 	},
 	{

@@ -76,10 +76,18 @@ func matchesUser(r *kmsg.DescribeClientQuotasRequest, name string) bool {
 //
 // Kafka lists the users that have a SCRAM credential. Nobody has one here. The request is still offered, because
 // kafka-configs sends it whenever it describes a user's quotas.
-func (h *Handlers) DescribeUserSCRAMCredentials(c *wire.Call, _ *kmsg.DescribeUserSCRAMCredentialsRequest,
+func (h *Handlers) DescribeUserSCRAMCredentials(c *wire.Call, r *kmsg.DescribeUserSCRAMCredentialsRequest,
 	out *kmsg.DescribeUserSCRAMCredentialsResponse) {
 	if !c.Principal.Role.Allows(access.ReadOnly) {
 		out.ErrorCode = errcode.Of(c.Forbid(kerr.ClusterAuthorizationFailed, ""), nil)
+		return
+	}
+	for _, user := range r.Users {
+		out.Results = append(out.Results, kmsg.DescribeUserSCRAMCredentialsResponseResult{
+			User:         user.Name,
+			ErrorCode:    kerr.ResourceNotFound.Code,
+			ErrorMessage: new("no user has a SCRAM credential here"),
+		})
 	}
 }
 
