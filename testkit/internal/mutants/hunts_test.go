@@ -6,6 +6,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -85,7 +86,7 @@ func packageOf(hunt string) string {
 // usesKit is false for a test in an internal package, which the kit itself may import. Such a hunt has no seeds.
 // The groups of Kafka's clients are an exception, because only a test below node/ can reach them. Their server runs outside the kit.
 func usesKit(hunt string) bool {
-	if strings.HasPrefix(hunt, "../node/kafka/") || strings.HasPrefix(hunt, "../ringactor/metadata/") {
+	if slices.Contains([]string{"../node/kafka", "../ringactor/metadata", "../ringactor/topiclog/consumer"}, path.Dir(hunt)) {
 		return false
 	}
 	return !strings.Contains(hunt, "/internal/") || strings.Contains(hunt, "/kafkagroups/")

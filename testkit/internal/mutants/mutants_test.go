@@ -262,7 +262,7 @@ func run(t *testing.T, binary, active, hunt string, seeds int, budget time.Durat
 }
 
 // huntFolder returns a new folder beside the manual, from which the worlds of workflows read the table of open work.
-// It links to the records of the workloads in the hunt's package.
+// It links to the test data of the hunt's package, except for the saved plans.
 func huntFolder(t *testing.T, hunt string) string {
 	t.Helper()
 	root := t.TempDir()
@@ -271,8 +271,14 @@ func huntFolder(t *testing.T, hunt string) string {
 	if err = errors.Join(err, os.MkdirAll(dir, 0o700), os.Symlink(docs, filepath.Join(root, "docs"))); err != nil {
 		t.Fatal(err)
 	}
-	records := filepath.Join(filepath.Dir(docs), packageOf(hunt), workloads.Folder)
-	if err = errors.Join(os.Mkdir(filepath.Join(dir, "testdata"), 0o700), os.Symlink(records, filepath.Join(dir, workloads.Folder))); err != nil {
+	data, _ := filepath.Glob(filepath.Join(filepath.Dir(docs), packageOf(hunt), "testdata", "*")) // the pattern is valid
+	err = os.Mkdir(filepath.Join(dir, "testdata"), 0o700)
+	for _, file := range data {
+		if name := filepath.Base(file); name != "testkit" {
+			err = errors.Join(err, os.Symlink(file, filepath.Join(dir, "testdata", name)))
+		}
+	}
+	if err != nil {
 		t.Fatal(err)
 	}
 	return dir
