@@ -55,6 +55,7 @@ type group struct {
 	network    network
 	appends    outbox.Appends
 	senders    senders
+	programs   programs
 	conflict   conflictCheck
 	rebuild    rebuild
 }
@@ -74,7 +75,7 @@ func newGroup(cfg Config, events *subscribers) *group {
 	r := &g.groupState
 	g.clock = raftClock{groupState: r, turns: &g.failover.turns}
 	g.forwarder = forwarder{groupState: r}
-	g.proposals = proposals{groupState: r, writes: &g.writes, forwarder: &g.forwarder}
+	g.proposals = proposals{groupState: r, writes: &g.writes, forwarder: &g.forwarder, programs: &g.programs}
 	g.reads = reads{groupState: r}
 	g.writes = logWriter{groupState: r, network: &g.network, pacer: &g.pacer, snapshots: &g.snapshots, reads: &g.reads, senders: &g.senders}
 	g.snapshots = snapshotter{groupState: r, network: &g.network, writes: &g.writes, proposals: &g.proposals, senders: &g.senders}
@@ -85,8 +86,9 @@ func newGroup(cfg Config, events *subscribers) *group {
 	g.successor = successor{groupState: r, leadership: &g.leadership}
 	g.quiescence = quiescence{groupState: r, network: &g.network, clock: &g.clock, reads: &g.reads}
 	g.failover = failover{groupState: r, network: &g.network, quiescence: &g.quiescence, clock: &g.clock}
-	g.network = network{groupState: r, reads: &g.reads, leadership: &g.leadership, quiescence: &g.quiescence}
+	g.network = network{groupState: r, reads: &g.reads, leadership: &g.leadership, quiescence: &g.quiescence, programs: &g.programs}
 	g.senders = senders{groupState: r}
+	g.programs = programs{groupState: r, network: &g.network}
 	return g
 }
 

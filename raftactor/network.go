@@ -20,6 +20,7 @@ type network struct {
 	reads      *reads
 	leadership *leadership
 	quiescence *quiescence
+	programs   *programs
 
 	replicas map[uint64]*actor.PID // the group's actors on other nodes, as they were addressed last
 	coalesce bool                  // heartbeats go through the timer, which coalesces those of all groups
@@ -76,7 +77,7 @@ func (n *network) noteSent(m *raftpb.Message) {
 }
 
 func (n *network) sendStep(ctx actor.Context, to uint64, class actors.Class, step *wire.Step) {
-	if len(step.Messages) == 0 && !step.Unquiesce && step.Quiesce == nil && step.Survey == nil && step.Committed == nil {
+	if len(step.Messages) == 0 && !step.Unquiesce && step.Quiesce == nil && step.Survey == nil && step.Committed == nil && step.Programs == nil {
 		return
 	}
 	pid := n.replica(to)
@@ -85,6 +86,7 @@ func (n *network) sendStep(ctx actor.Context, to uint64, class actors.Class, ste
 		return
 	}
 	n.budget.announce(step, to)
+	n.programs.announce(step, to)
 	actors.SendEnvelope(class, ctx, pid, n.traces.Envelope(step))
 }
 
@@ -111,6 +113,7 @@ func (n *network) sendHeartbeat(ctx actor.Context, to uint64, step *wire.Step) {
 	}
 	if len(step.Messages) > 0 || step.Quiesce != nil {
 		n.budget.announce(step, to)
+		n.programs.announce(step, to)
 		ctx.Send(n.cfg.Ticks, &ticker.Heartbeat{To: address, Step: &wire.GroupStep{Group: n.cfg.Group, Step: step}})
 	}
 }

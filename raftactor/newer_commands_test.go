@@ -81,10 +81,13 @@ type bank struct {
 
 func runsAccount(c *Config) { c.Machine = func() consensus.Machine { return &account{} } }
 
-func newBank(t *testing.T) *bank {
+func newBank(t *testing.T) *bank { return newBankOf(t, bonusDeposit) }
+
+func newBankOf(t *testing.T, program protoreflect.MessageType) *bank {
+	linkedDeposit.MessageType = program
 	b := &bank{cluster(t, 82, 3, runsAccount), map[*sim.Host]protoreflect.MessageType{}}
 	for _, n := range b.nodes {
-		b.programs[n.Host] = bonusDeposit
+		b.programs[n.Host] = program
 	}
 	b.beforeTurn = func(h *sim.Host) { linkedDeposit.MessageType = b.programs[h] }
 	return b
@@ -98,12 +101,19 @@ func (b *bank) deploy(n *node, program protoreflect.MessageType) {
 	n.start(nil, runsAccount)
 }
 
-func (b *bank) deposit(amount, bonus int64) {
+// try returns the leader's answer to a deposit.
+func (b *bank) try(amount, bonus int64) any {
 	m := bonusDeposit.New()
 	m.Set(m.Descriptor().Fields().ByName("amount"), protoreflect.ValueOfInt64(amount))
 	m.Set(m.Descriptor().Fields().ByName("bonus"), protoreflect.ValueOfInt64(bonus))
-	if got, ok := b.leader().await(consensus.NewPropose(m.Interface())).(*consensus.Proposed); !ok {
-		b.t.Fatalf("the deposit has failed: %v", got)
+	return b.leader().await(consensus.NewPropose(m.Interface()))
+}
+
+func (b *bank) deposit(amount, bonus int64) {
+	b.t.Helper()
+	answer := b.try(amount, bonus)
+	if _, ok := answer.(*consensus.Proposed); !ok {
+		b.t.Fatalf("the deposit has failed: %v", answer)
 	}
 }
 
@@ -129,10 +139,10 @@ func (b *bank) expectSum(want string) {
 func TestReplicaHaltsAtANewFieldUntilItIsUpgraded(t *testing.T) {
 	b := newBank(t)
 	old := b.followers()[0]
-	b.deploy(old, firstDeposit)
 	b.deposit(100, 0)
 	b.expectSum("100")
 	b.deposit(100, 7)
+	b.deploy(old, firstDeposit)
 	b.expectHalt(old)
 	b.deploy(old, bonusDeposit)
 	b.expectSum("207")

@@ -32,6 +32,7 @@ type proposals struct {
 	*groupState
 	writes    *logWriter
 	forwarder *forwarder
+	programs  *programs
 	checker   consensus.Checker // nil if the state machine does not check commands
 	draining  bool              // the node is about to stop
 
@@ -65,7 +66,7 @@ func (p *proposal) message() proto.Message {
 }
 
 func (ps *proposals) reset() {
-	*ps = proposals{groupState: ps.groupState, writes: ps.writes, forwarder: ps.forwarder, checker: ps.checker, draining: ps.draining}
+	*ps = proposals{groupState: ps.groupState, writes: ps.writes, forwarder: ps.forwarder, programs: ps.programs, checker: ps.checker, draining: ps.draining}
 }
 
 func (ps *proposals) idle() bool { return len(ps.batch)+len(ps.leaderless)+len(ps.pending) == 0 }
@@ -204,13 +205,16 @@ func (ps *proposals) append(ctx actor.Context, some []*proposal) {
 	}
 }
 
-// refuseCommand answers a proposal whose command no replica could apply, and reports whether it did.
+// refuseCommand answers a proposal whose command some replica couldn't apply, and reports whether it did.
 func (ps *proposals) refuseCommand(ctx actor.Context, p *proposal) bool {
 	if p.command == nil {
 		return false
 	}
 	var refusal *consensus.Failed
 	if p.decoded, refusal = applier.CheckCommand(ps.checker, p.command); refusal == nil {
+		refusal = ps.programs.admit(ctx, p.decoded)
+	}
+	if refusal == nil {
 		refusal = ps.budget.admit(p)
 	}
 	if refusal != nil {

@@ -56,6 +56,7 @@ func (g *group) receiveStep(ctx actor.Context, peer *actors.PeerInfo, s *wire.St
 	}
 	g.noteInstance(ctx, peer, s.GetInstance())
 	g.budget.hear(&g.network, peer, s)
+	g.programs.hear(ctx, from, s.GetPrograms())
 	if d := s.GetState(); d != nil {
 		g.compareState(peer, d)
 	}

@@ -50,6 +50,7 @@ func (g *group) start(ctx actor.Context) {
 	machine := g.cfg.Machine()
 	g.proposals.checker, _ = machine.(consensus.Checker)
 	g.writes.portions.machine, _ = machine.(stored.Expander)
+	g.programs.start(ctx, machine)
 	g.budget.start(ctx, &g.groupState, machine)
 	g.applier = applier.Spawn(ctx, g.cfg.Group, g.cfg.Store.Files, g.cfg.Store.Reader, g.cfg.Machine, g.meter.Evicted)
 	g.open(ctx)

@@ -193,6 +193,7 @@ func (a *applier) load(ctx actor.Context, ref *logstore.SnapshotRef) bool {
 func (a *applier) restore(ref *logstore.SnapshotRef) error {
 	a.machine, a.sessions = a.factory(), newSessions()
 	a.used = usedFields{}
+	a.measured.Fields = nil
 	var err error
 	if fault := stored.Catch(func() { err = a.restoreState(ref) }); fault != nil || err != nil {
 		return cmp.Or(fault, err)

@@ -14,6 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
+	"github.com/hupe1980/rivven-cluster/raftactor/internal/vocabulary"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
 )
 
@@ -25,10 +26,40 @@ import (
 // that permanent. We can't look into a machine's data, so each snapshot lists the fields of all commands that have led
 // to it, and a replica restores it only if it could have applied them all.
 
-// runsApp reports whether the machine is an app's. The runtime's own have feature levels, and check their own commands.
-func (a *applier) runsApp() bool {
-	_, isDurableKind := a.machine.(stored.Machine)
-	return !isDurableKind && a.group != actors.GroupMeta
+// RunsApp reports whether a group's machine is an app's. The runtime's own have feature levels, and check their own commands.
+func RunsApp(group string, machine consensus.Machine) bool {
+	_, isDurableKind := machine.(stored.Machine)
+	return !isDurableKind && group != actors.GroupMeta
+}
+
+func (a *applier) runsApp() bool { return RunsApp(a.group, a.machine) }
+
+// UsedFields is a copy of the set of the commands and fields that a group has applied. It may be nil.
+type UsedFields struct {
+	set map[usedField]struct{}
+	// copied is the size of the original.
+	copied int
+}
+
+// Has reports whether the set has a field of a message. The number 0 stands for the message as a command.
+func (u *UsedFields) Has(message protoreflect.FullName, number protoreflect.FieldNumber) bool {
+	if u == nil {
+		return false
+	}
+	_, has := u.set[usedField{message: message, number: number}]
+	return has
+}
+
+// copyUsed makes a new copy only if the set has grown.
+func (a *applier) copyUsed() *UsedFields {
+	if last := a.measured.Fields; len(a.used) == 0 || last != nil && last.copied == len(a.used) {
+		return last
+	}
+	u := &UsedFields{set: map[usedField]struct{}{}, copied: len(a.used)}
+	for _, f := range a.used.sorted() {
+		u.set[usedField{message: cmp.Or(f.message, f.contains), number: f.number}] = struct{}{}
+	}
+	return u
 }
 
 func newFieldError(message protoreflect.MessageDescriptor, number protoreflect.FieldNumber) error {
@@ -53,7 +84,7 @@ func findNewField(m protoreflect.Message) (err error) {
 		unknown = unknown[size:]
 	}
 	m.Range(func(field protoreflect.FieldDescriptor, value protoreflect.Value) bool {
-		eachMessage(field, value, func(inner protoreflect.Message) {
+		vocabulary.EachMessage(field, value, func(inner protoreflect.Message) {
 			if err == nil {
 				err = findNewField(inner)
 			}
@@ -61,32 +92,6 @@ func findNewField(m protoreflect.Message) (err error) {
 		return err == nil
 	})
 	return err
-}
-
-// messageOf returns the type of the messages that a field contains, or nil.
-func messageOf(field protoreflect.FieldDescriptor) protoreflect.MessageDescriptor {
-	if field.IsMap() {
-		return field.MapValue().Message()
-	}
-	return field.Message()
-}
-
-// eachMessage visits the messages that the value of a field contains.
-func eachMessage(field protoreflect.FieldDescriptor, value protoreflect.Value, visit func(protoreflect.Message)) {
-	switch {
-	case messageOf(field) == nil:
-	case field.IsMap():
-		value.Map().Range(func(_ protoreflect.MapKey, v protoreflect.Value) bool {
-			visit(v.Message())
-			return true
-		})
-	case field.IsList():
-		for i := range value.List().Len() {
-			visit(value.List().Get(i).Message())
-		}
-	default:
-		visit(value.Message())
-	}
 }
 
 // usedFields is the set of the fields that any applied command has had. The app's .proto files bound its size.
@@ -109,9 +114,9 @@ func (u usedFields) addMessage(m protoreflect.Message) {
 	name := m.Descriptor().FullName()
 	m.Range(func(field protoreflect.FieldDescriptor, value protoreflect.Value) bool {
 		used := usedField{message: name, number: field.Number()}
-		if inner := messageOf(field); inner != nil {
+		if inner := vocabulary.MessageOf(field); inner != nil {
 			used.contains = inner.FullName()
-			eachMessage(field, value, u.addMessage)
+			vocabulary.EachMessage(field, value, u.addMessage)
 		}
 		u[used] = struct{}{}
 		return true
@@ -185,8 +190,8 @@ func (c fieldCheck) message(used protoreflect.FullName, known protoreflect.Messa
 		switch {
 		case field == nil && !known.ReservedRanges().Has(f.number):
 			return newFieldError(known, f.number)
-		case field != nil && messageOf(field) != nil:
-			if err := c.message(f.contains, messageOf(field)); err != nil {
+		case field != nil && vocabulary.MessageOf(field) != nil:
+			if err := c.message(f.contains, vocabulary.MessageOf(field)); err != nil {
 				return err
 			}
 		}

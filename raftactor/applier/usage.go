@@ -2,7 +2,7 @@ package applier
 
 import "github.com/hupe1980/rivven-cluster/actors/consensus"
 
-// Usage is what the node's budget needs to know about a state.
+// Usage is what the group and the node's budget need to know about a state.
 type Usage struct {
 	Bytes  uint64           // 0 unless the machine is a [consensus.Sizer]
 	Grower consensus.Grower // the machine's view, if that is one
@@ -12,6 +12,8 @@ type Usage struct {
 	OnDisk    bool
 	Unwritten uint64
 	Changes   int
+
+	Fields *UsedFields
 }
 
 func (a *applier) usage() (u Usage) {
@@ -25,6 +27,7 @@ func (a *applier) usage() (u Usage) {
 		u.OnDisk = true
 		u.Unwritten, u.Changes = m.Unwritten()
 	}
+	u.Fields = a.copyUsed()
 	a.measured = u
 	return u
 }

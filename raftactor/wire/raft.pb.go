@@ -76,7 +76,7 @@ func (x Survey_Hop) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Survey_Hop.Descriptor instead.
 func (Survey_Hop) EnumDescriptor() ([]byte, []int) {
-	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{3, 0}
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{7, 0}
 }
 
 // Step carries Raft messages from one replica of a group to another. The name of the receiving actor says which group it is.
@@ -107,7 +107,9 @@ type Step struct {
 	// The sender leads, and has a majority with room without the receiver, which is short of it.
 	Spared bool `protobuf:"varint,22,opt,name=spared,proto3" json:"spared,omitempty"`
 	// Release 0.13 sets this with a false budget_level of 1 if its disk is full. Later releases only read it.
-	OnlyDiskFull  bool `protobuf:"varint,23,opt,name=only_disk_full,json=onlyDiskFull,proto3" json:"only_disk_full,omitempty"`
+	OnlyDiskFull bool `protobuf:"varint,23,opt,name=only_disk_full,json=onlyDiskFull,proto3" json:"only_disk_full,omitempty"`
+	// Only between replicas of an app's state machine.
+	Programs      *Programs `protobuf:"bytes,24,opt,name=programs,proto3" json:"programs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -233,6 +235,252 @@ func (x *Step) GetOnlyDiskFull() bool {
 	return false
 }
 
+func (x *Step) GetPrograms() *Programs {
+	if x != nil {
+		return x.Programs
+	}
+	return nil
+}
+
+// Programs tells which commands and fields the replicas know. A program is named by the digest of its Vocabulary.
+type Programs struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Own   uint64                 `protobuf:"fixed64,1,opt,name=own,proto3" json:"own,omitempty"`
+	// What the other members have last told the sender.
+	Others []*ReplicaProgram `protobuf:"bytes,2,rep,name=others,proto3" json:"others,omitempty"`
+	// The sender asks for this vocabulary.
+	Wanted uint64 `protobuf:"fixed64,3,opt,name=wanted,proto3" json:"wanted,omitempty"`
+	// An encoded Vocabulary that the receiver has asked for.
+	Vocabulary    []byte `protobuf:"bytes,4,opt,name=vocabulary,proto3" json:"vocabulary,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Programs) Reset() {
+	*x = Programs{}
+	mi := &file_raftactor_wire_raft_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Programs) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Programs) ProtoMessage() {}
+
+func (x *Programs) ProtoReflect() protoreflect.Message {
+	mi := &file_raftactor_wire_raft_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Programs.ProtoReflect.Descriptor instead.
+func (*Programs) Descriptor() ([]byte, []int) {
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Programs) GetOwn() uint64 {
+	if x != nil {
+		return x.Own
+	}
+	return 0
+}
+
+func (x *Programs) GetOthers() []*ReplicaProgram {
+	if x != nil {
+		return x.Others
+	}
+	return nil
+}
+
+func (x *Programs) GetWanted() uint64 {
+	if x != nil {
+		return x.Wanted
+	}
+	return 0
+}
+
+func (x *Programs) GetVocabulary() []byte {
+	if x != nil {
+		return x.Vocabulary
+	}
+	return nil
+}
+
+type ReplicaProgram struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Replica       uint64                 `protobuf:"varint,1,opt,name=replica,proto3" json:"replica,omitempty"`
+	Digest        uint64                 `protobuf:"fixed64,2,opt,name=digest,proto3" json:"digest,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplicaProgram) Reset() {
+	*x = ReplicaProgram{}
+	mi := &file_raftactor_wire_raft_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplicaProgram) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplicaProgram) ProtoMessage() {}
+
+func (x *ReplicaProgram) ProtoReflect() protoreflect.Message {
+	mi := &file_raftactor_wire_raft_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplicaProgram.ProtoReflect.Descriptor instead.
+func (*ReplicaProgram) Descriptor() ([]byte, []int) {
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ReplicaProgram) GetReplica() uint64 {
+	if x != nil {
+		return x.Replica
+	}
+	return 0
+}
+
+func (x *ReplicaProgram) GetDigest() uint64 {
+	if x != nil {
+		return x.Digest
+	}
+	return 0
+}
+
+// Vocabulary lists the messages that a program can decode, sorted by name.
+type Vocabulary struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Messages      []*KnownMessage        `protobuf:"bytes,1,rep,name=messages,proto3" json:"messages,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Vocabulary) Reset() {
+	*x = Vocabulary{}
+	mi := &file_raftactor_wire_raft_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Vocabulary) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Vocabulary) ProtoMessage() {}
+
+func (x *Vocabulary) ProtoReflect() protoreflect.Message {
+	mi := &file_raftactor_wire_raft_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Vocabulary.ProtoReflect.Descriptor instead.
+func (*Vocabulary) Descriptor() ([]byte, []int) {
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Vocabulary) GetMessages() []*KnownMessage {
+	if x != nil {
+		return x.Messages
+	}
+	return nil
+}
+
+type KnownMessage struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The numbers of its fields and extensions, and for each the name of the messages that it contains, or "".
+	Numbers  []int32  `protobuf:"varint,2,rep,packed,name=numbers,proto3" json:"numbers,omitempty"`
+	Contains []string `protobuf:"bytes,3,rep,name=contains,proto3" json:"contains,omitempty"`
+	// Pairs of the first number of a reserved range, and the number after its last.
+	Reserved      []int32 `protobuf:"varint,4,rep,packed,name=reserved,proto3" json:"reserved,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KnownMessage) Reset() {
+	*x = KnownMessage{}
+	mi := &file_raftactor_wire_raft_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KnownMessage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KnownMessage) ProtoMessage() {}
+
+func (x *KnownMessage) ProtoReflect() protoreflect.Message {
+	mi := &file_raftactor_wire_raft_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KnownMessage.ProtoReflect.Descriptor instead.
+func (*KnownMessage) Descriptor() ([]byte, []int) {
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *KnownMessage) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *KnownMessage) GetNumbers() []int32 {
+	if x != nil {
+		return x.Numbers
+	}
+	return nil
+}
+
+func (x *KnownMessage) GetContains() []string {
+	if x != nil {
+		return x.Contains
+	}
+	return nil
+}
+
+func (x *KnownMessage) GetReserved() []int32 {
+	if x != nil {
+		return x.Reserved
+	}
+	return nil
+}
+
 // Committed names an entry that the sender knows to be committed.
 type Committed struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -244,7 +492,7 @@ type Committed struct {
 
 func (x *Committed) Reset() {
 	*x = Committed{}
-	mi := &file_raftactor_wire_raft_proto_msgTypes[1]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -256,7 +504,7 @@ func (x *Committed) String() string {
 func (*Committed) ProtoMessage() {}
 
 func (x *Committed) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_wire_raft_proto_msgTypes[1]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -269,7 +517,7 @@ func (x *Committed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Committed.ProtoReflect.Descriptor instead.
 func (*Committed) Descriptor() ([]byte, []int) {
-	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{1}
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Committed) GetIndex() uint64 {
@@ -297,7 +545,7 @@ type Quiesce struct {
 
 func (x *Quiesce) Reset() {
 	*x = Quiesce{}
-	mi := &file_raftactor_wire_raft_proto_msgTypes[2]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -309,7 +557,7 @@ func (x *Quiesce) String() string {
 func (*Quiesce) ProtoMessage() {}
 
 func (x *Quiesce) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_wire_raft_proto_msgTypes[2]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -322,7 +570,7 @@ func (x *Quiesce) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quiesce.ProtoReflect.Descriptor instead.
 func (*Quiesce) Descriptor() ([]byte, []int) {
-	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{2}
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Quiesce) GetTerm() uint64 {
@@ -353,7 +601,7 @@ type Survey struct {
 
 func (x *Survey) Reset() {
 	*x = Survey{}
-	mi := &file_raftactor_wire_raft_proto_msgTypes[3]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -365,7 +613,7 @@ func (x *Survey) String() string {
 func (*Survey) ProtoMessage() {}
 
 func (x *Survey) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_wire_raft_proto_msgTypes[3]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -378,7 +626,7 @@ func (x *Survey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Survey.ProtoReflect.Descriptor instead.
 func (*Survey) Descriptor() ([]byte, []int) {
-	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{3}
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Survey) GetTerm() uint64 {
@@ -414,7 +662,7 @@ type StateDigest struct {
 
 func (x *StateDigest) Reset() {
 	*x = StateDigest{}
-	mi := &file_raftactor_wire_raft_proto_msgTypes[4]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -426,7 +674,7 @@ func (x *StateDigest) String() string {
 func (*StateDigest) ProtoMessage() {}
 
 func (x *StateDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_wire_raft_proto_msgTypes[4]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -439,7 +687,7 @@ func (x *StateDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateDigest.ProtoReflect.Descriptor instead.
 func (*StateDigest) Descriptor() ([]byte, []int) {
-	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{4}
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *StateDigest) GetIndex() uint64 {
@@ -469,7 +717,7 @@ type NodeHeartbeat struct {
 
 func (x *NodeHeartbeat) Reset() {
 	*x = NodeHeartbeat{}
-	mi := &file_raftactor_wire_raft_proto_msgTypes[5]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -481,7 +729,7 @@ func (x *NodeHeartbeat) String() string {
 func (*NodeHeartbeat) ProtoMessage() {}
 
 func (x *NodeHeartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_wire_raft_proto_msgTypes[5]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -494,7 +742,7 @@ func (x *NodeHeartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeHeartbeat.ProtoReflect.Descriptor instead.
 func (*NodeHeartbeat) Descriptor() ([]byte, []int) {
-	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{5}
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *NodeHeartbeat) GetInstance() uint64 {
@@ -521,7 +769,7 @@ type GroupStep struct {
 
 func (x *GroupStep) Reset() {
 	*x = GroupStep{}
-	mi := &file_raftactor_wire_raft_proto_msgTypes[6]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -533,7 +781,7 @@ func (x *GroupStep) String() string {
 func (*GroupStep) ProtoMessage() {}
 
 func (x *GroupStep) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_wire_raft_proto_msgTypes[6]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -546,7 +794,7 @@ func (x *GroupStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStep.ProtoReflect.Descriptor instead.
 func (*GroupStep) Descriptor() ([]byte, []int) {
-	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{6}
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *GroupStep) GetGroup() string {
@@ -583,7 +831,7 @@ type LogEntry struct {
 
 func (x *LogEntry) Reset() {
 	*x = LogEntry{}
-	mi := &file_raftactor_wire_raft_proto_msgTypes[7]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -595,7 +843,7 @@ func (x *LogEntry) String() string {
 func (*LogEntry) ProtoMessage() {}
 
 func (x *LogEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_wire_raft_proto_msgTypes[7]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -608,7 +856,7 @@ func (x *LogEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogEntry.ProtoReflect.Descriptor instead.
 func (*LogEntry) Descriptor() ([]byte, []int) {
-	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{7}
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *LogEntry) GetFormat() uint32 {
@@ -693,7 +941,7 @@ type ChangeContext struct {
 
 func (x *ChangeContext) Reset() {
 	*x = ChangeContext{}
-	mi := &file_raftactor_wire_raft_proto_msgTypes[8]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -705,7 +953,7 @@ func (x *ChangeContext) String() string {
 func (*ChangeContext) ProtoMessage() {}
 
 func (x *ChangeContext) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_wire_raft_proto_msgTypes[8]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -718,7 +966,7 @@ func (x *ChangeContext) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeContext.ProtoReflect.Descriptor instead.
 func (*ChangeContext) Descriptor() ([]byte, []int) {
-	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{8}
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ChangeContext) GetFormat() uint32 {
@@ -759,7 +1007,7 @@ type AddressBook struct {
 
 func (x *AddressBook) Reset() {
 	*x = AddressBook{}
-	mi := &file_raftactor_wire_raft_proto_msgTypes[9]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -771,7 +1019,7 @@ func (x *AddressBook) String() string {
 func (*AddressBook) ProtoMessage() {}
 
 func (x *AddressBook) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_wire_raft_proto_msgTypes[9]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -784,7 +1032,7 @@ func (x *AddressBook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressBook.ProtoReflect.Descriptor instead.
 func (*AddressBook) Descriptor() ([]byte, []int) {
-	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{9}
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *AddressBook) GetPeers() []*consensus.Peer {
@@ -807,7 +1055,7 @@ type SnapshotHandle struct {
 
 func (x *SnapshotHandle) Reset() {
 	*x = SnapshotHandle{}
-	mi := &file_raftactor_wire_raft_proto_msgTypes[10]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -819,7 +1067,7 @@ func (x *SnapshotHandle) String() string {
 func (*SnapshotHandle) ProtoMessage() {}
 
 func (x *SnapshotHandle) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_wire_raft_proto_msgTypes[10]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -832,7 +1080,7 @@ func (x *SnapshotHandle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHandle.ProtoReflect.Descriptor instead.
 func (*SnapshotHandle) Descriptor() ([]byte, []int) {
-	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{10}
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *SnapshotHandle) GetFormat() uint32 {
@@ -875,7 +1123,7 @@ type SessionTable struct {
 
 func (x *SessionTable) Reset() {
 	*x = SessionTable{}
-	mi := &file_raftactor_wire_raft_proto_msgTypes[11]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -887,7 +1135,7 @@ func (x *SessionTable) String() string {
 func (*SessionTable) ProtoMessage() {}
 
 func (x *SessionTable) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_wire_raft_proto_msgTypes[11]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -900,7 +1148,7 @@ func (x *SessionTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionTable.ProtoReflect.Descriptor instead.
 func (*SessionTable) Descriptor() ([]byte, []int) {
-	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{11}
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SessionTable) GetSessions() []*SessionState {
@@ -931,7 +1179,7 @@ type UsedField struct {
 
 func (x *UsedField) Reset() {
 	*x = UsedField{}
-	mi := &file_raftactor_wire_raft_proto_msgTypes[12]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -943,7 +1191,7 @@ func (x *UsedField) String() string {
 func (*UsedField) ProtoMessage() {}
 
 func (x *UsedField) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_wire_raft_proto_msgTypes[12]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -956,7 +1204,7 @@ func (x *UsedField) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsedField.ProtoReflect.Descriptor instead.
 func (*UsedField) Descriptor() ([]byte, []int) {
-	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{12}
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *UsedField) GetMessage() string {
@@ -994,7 +1242,7 @@ type SessionState struct {
 
 func (x *SessionState) Reset() {
 	*x = SessionState{}
-	mi := &file_raftactor_wire_raft_proto_msgTypes[13]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1006,7 +1254,7 @@ func (x *SessionState) String() string {
 func (*SessionState) ProtoMessage() {}
 
 func (x *SessionState) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_wire_raft_proto_msgTypes[13]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1019,7 +1267,7 @@ func (x *SessionState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionState.ProtoReflect.Descriptor instead.
 func (*SessionState) Descriptor() ([]byte, []int) {
-	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{13}
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SessionState) GetId() uint64 {
@@ -1063,7 +1311,7 @@ type StoredResult struct {
 
 func (x *StoredResult) Reset() {
 	*x = StoredResult{}
-	mi := &file_raftactor_wire_raft_proto_msgTypes[14]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1075,7 +1323,7 @@ func (x *StoredResult) String() string {
 func (*StoredResult) ProtoMessage() {}
 
 func (x *StoredResult) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_wire_raft_proto_msgTypes[14]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1088,7 +1336,7 @@ func (x *StoredResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredResult.ProtoReflect.Descriptor instead.
 func (*StoredResult) Descriptor() ([]byte, []int) {
-	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{14}
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *StoredResult) GetSequence() uint64 {
@@ -1127,7 +1375,7 @@ type LogEntry_OpenSession struct {
 
 func (x *LogEntry_OpenSession) Reset() {
 	*x = LogEntry_OpenSession{}
-	mi := &file_raftactor_wire_raft_proto_msgTypes[15]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1139,7 +1387,7 @@ func (x *LogEntry_OpenSession) String() string {
 func (*LogEntry_OpenSession) ProtoMessage() {}
 
 func (x *LogEntry_OpenSession) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_wire_raft_proto_msgTypes[15]
+	mi := &file_raftactor_wire_raft_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1152,7 +1400,7 @@ func (x *LogEntry_OpenSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogEntry_OpenSession.ProtoReflect.Descriptor instead.
 func (*LogEntry_OpenSession) Descriptor() ([]byte, []int) {
-	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{7, 0}
+	return file_raftactor_wire_raft_proto_rawDescGZIP(), []int{11, 0}
 }
 
 var File_raftactor_wire_raft_proto protoreflect.FileDescriptor
@@ -1160,7 +1408,7 @@ var File_raftactor_wire_raft_proto protoreflect.FileDescriptor
 const file_raftactor_wire_raft_proto_rawDesc = "" +
 	"\n" +
 	"\x19raftactor/wire/raft.proto\x12\x0erivven.raft.v1\x1a actors/consensus/consensus.proto\x1a\x19google/protobuf/any.proto\x1a\n" +
-	"raft.proto\"\xf4\x03\n" +
+	"raft.proto\"\xaa\x04\n" +
 	"\x04Step\x12\x1a\n" +
 	"\binstance\x18\x01 \x01(\x04R\binstance\x12\x1f\n" +
 	"\vto_instance\x18\x02 \x01(\x04R\n" +
@@ -1176,7 +1424,26 @@ const file_raftactor_wire_raft_proto_rawDesc = "" +
 	"\fbudget_level\x18\x14 \x01(\rR\vbudgetLevel\x12\x14\n" +
 	"\x05short\x18\x15 \x01(\bR\x05short\x12\x16\n" +
 	"\x06spared\x18\x16 \x01(\bR\x06spared\x12$\n" +
-	"\x0eonly_disk_full\x18\x17 \x01(\bR\fonlyDiskFullJ\x04\b\a\x10\b\"5\n" +
+	"\x0eonly_disk_full\x18\x17 \x01(\bR\fonlyDiskFull\x124\n" +
+	"\bprograms\x18\x18 \x01(\v2\x18.rivven.raft.v1.ProgramsR\bprogramsJ\x04\b\a\x10\b\"\x8c\x01\n" +
+	"\bPrograms\x12\x10\n" +
+	"\x03own\x18\x01 \x01(\x06R\x03own\x126\n" +
+	"\x06others\x18\x02 \x03(\v2\x1e.rivven.raft.v1.ReplicaProgramR\x06others\x12\x16\n" +
+	"\x06wanted\x18\x03 \x01(\x06R\x06wanted\x12\x1e\n" +
+	"\n" +
+	"vocabulary\x18\x04 \x01(\fR\n" +
+	"vocabulary\"B\n" +
+	"\x0eReplicaProgram\x12\x18\n" +
+	"\areplica\x18\x01 \x01(\x04R\areplica\x12\x16\n" +
+	"\x06digest\x18\x02 \x01(\x06R\x06digest\"F\n" +
+	"\n" +
+	"Vocabulary\x128\n" +
+	"\bmessages\x18\x01 \x03(\v2\x1c.rivven.raft.v1.KnownMessageR\bmessages\"t\n" +
+	"\fKnownMessage\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\anumbers\x18\x02 \x03(\x05R\anumbers\x12\x1a\n" +
+	"\bcontains\x18\x03 \x03(\tR\bcontains\x12\x1a\n" +
+	"\breserved\x18\x04 \x03(\x05R\breserved\"5\n" +
 	"\tCommitted\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\"3\n" +
@@ -1255,55 +1522,62 @@ func file_raftactor_wire_raft_proto_rawDescGZIP() []byte {
 }
 
 var file_raftactor_wire_raft_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_raftactor_wire_raft_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_raftactor_wire_raft_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_raftactor_wire_raft_proto_goTypes = []any{
 	(Survey_Hop)(0),              // 0: rivven.raft.v1.Survey.Hop
 	(*Step)(nil),                 // 1: rivven.raft.v1.Step
-	(*Committed)(nil),            // 2: rivven.raft.v1.Committed
-	(*Quiesce)(nil),              // 3: rivven.raft.v1.Quiesce
-	(*Survey)(nil),               // 4: rivven.raft.v1.Survey
-	(*StateDigest)(nil),          // 5: rivven.raft.v1.StateDigest
-	(*NodeHeartbeat)(nil),        // 6: rivven.raft.v1.NodeHeartbeat
-	(*GroupStep)(nil),            // 7: rivven.raft.v1.GroupStep
-	(*LogEntry)(nil),             // 8: rivven.raft.v1.LogEntry
-	(*ChangeContext)(nil),        // 9: rivven.raft.v1.ChangeContext
-	(*AddressBook)(nil),          // 10: rivven.raft.v1.AddressBook
-	(*SnapshotHandle)(nil),       // 11: rivven.raft.v1.SnapshotHandle
-	(*SessionTable)(nil),         // 12: rivven.raft.v1.SessionTable
-	(*UsedField)(nil),            // 13: rivven.raft.v1.UsedField
-	(*SessionState)(nil),         // 14: rivven.raft.v1.SessionState
-	(*StoredResult)(nil),         // 15: rivven.raft.v1.StoredResult
-	(*LogEntry_OpenSession)(nil), // 16: rivven.raft.v1.LogEntry.OpenSession
-	(*raftpb.Message)(nil),       // 17: raftpb.Message
-	(*consensus.ProposalID)(nil), // 18: rivven.consensus.v1.ProposalID
-	(*anypb.Any)(nil),            // 19: google.protobuf.Any
-	(*consensus.Peer)(nil),       // 20: rivven.consensus.v1.Peer
-	(*consensus.Failed)(nil),     // 21: rivven.consensus.v1.Failed
+	(*Programs)(nil),             // 2: rivven.raft.v1.Programs
+	(*ReplicaProgram)(nil),       // 3: rivven.raft.v1.ReplicaProgram
+	(*Vocabulary)(nil),           // 4: rivven.raft.v1.Vocabulary
+	(*KnownMessage)(nil),         // 5: rivven.raft.v1.KnownMessage
+	(*Committed)(nil),            // 6: rivven.raft.v1.Committed
+	(*Quiesce)(nil),              // 7: rivven.raft.v1.Quiesce
+	(*Survey)(nil),               // 8: rivven.raft.v1.Survey
+	(*StateDigest)(nil),          // 9: rivven.raft.v1.StateDigest
+	(*NodeHeartbeat)(nil),        // 10: rivven.raft.v1.NodeHeartbeat
+	(*GroupStep)(nil),            // 11: rivven.raft.v1.GroupStep
+	(*LogEntry)(nil),             // 12: rivven.raft.v1.LogEntry
+	(*ChangeContext)(nil),        // 13: rivven.raft.v1.ChangeContext
+	(*AddressBook)(nil),          // 14: rivven.raft.v1.AddressBook
+	(*SnapshotHandle)(nil),       // 15: rivven.raft.v1.SnapshotHandle
+	(*SessionTable)(nil),         // 16: rivven.raft.v1.SessionTable
+	(*UsedField)(nil),            // 17: rivven.raft.v1.UsedField
+	(*SessionState)(nil),         // 18: rivven.raft.v1.SessionState
+	(*StoredResult)(nil),         // 19: rivven.raft.v1.StoredResult
+	(*LogEntry_OpenSession)(nil), // 20: rivven.raft.v1.LogEntry.OpenSession
+	(*raftpb.Message)(nil),       // 21: raftpb.Message
+	(*consensus.ProposalID)(nil), // 22: rivven.consensus.v1.ProposalID
+	(*anypb.Any)(nil),            // 23: google.protobuf.Any
+	(*consensus.Peer)(nil),       // 24: rivven.consensus.v1.Peer
+	(*consensus.Failed)(nil),     // 25: rivven.consensus.v1.Failed
 }
 var file_raftactor_wire_raft_proto_depIdxs = []int32{
-	17, // 0: rivven.raft.v1.Step.messages:type_name -> raftpb.Message
-	3,  // 1: rivven.raft.v1.Step.quiesce:type_name -> rivven.raft.v1.Quiesce
-	4,  // 2: rivven.raft.v1.Step.survey:type_name -> rivven.raft.v1.Survey
-	5,  // 3: rivven.raft.v1.Step.state:type_name -> rivven.raft.v1.StateDigest
-	2,  // 4: rivven.raft.v1.Step.committed:type_name -> rivven.raft.v1.Committed
-	0,  // 5: rivven.raft.v1.Survey.hop:type_name -> rivven.raft.v1.Survey.Hop
-	7,  // 6: rivven.raft.v1.NodeHeartbeat.steps:type_name -> rivven.raft.v1.GroupStep
-	1,  // 7: rivven.raft.v1.GroupStep.step:type_name -> rivven.raft.v1.Step
-	18, // 8: rivven.raft.v1.LogEntry.id:type_name -> rivven.consensus.v1.ProposalID
-	19, // 9: rivven.raft.v1.LogEntry.command:type_name -> google.protobuf.Any
-	16, // 10: rivven.raft.v1.LogEntry.open_session:type_name -> rivven.raft.v1.LogEntry.OpenSession
-	20, // 11: rivven.raft.v1.ChangeContext.peers:type_name -> rivven.consensus.v1.Peer
-	20, // 12: rivven.raft.v1.AddressBook.peers:type_name -> rivven.consensus.v1.Peer
-	14, // 13: rivven.raft.v1.SessionTable.sessions:type_name -> rivven.raft.v1.SessionState
-	13, // 14: rivven.raft.v1.SessionTable.used_fields:type_name -> rivven.raft.v1.UsedField
-	15, // 15: rivven.raft.v1.SessionState.results:type_name -> rivven.raft.v1.StoredResult
-	19, // 16: rivven.raft.v1.StoredResult.result:type_name -> google.protobuf.Any
-	21, // 17: rivven.raft.v1.StoredResult.refusal:type_name -> rivven.consensus.v1.Failed
-	18, // [18:18] is the sub-list for method output_type
-	18, // [18:18] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	21, // 0: rivven.raft.v1.Step.messages:type_name -> raftpb.Message
+	7,  // 1: rivven.raft.v1.Step.quiesce:type_name -> rivven.raft.v1.Quiesce
+	8,  // 2: rivven.raft.v1.Step.survey:type_name -> rivven.raft.v1.Survey
+	9,  // 3: rivven.raft.v1.Step.state:type_name -> rivven.raft.v1.StateDigest
+	6,  // 4: rivven.raft.v1.Step.committed:type_name -> rivven.raft.v1.Committed
+	2,  // 5: rivven.raft.v1.Step.programs:type_name -> rivven.raft.v1.Programs
+	3,  // 6: rivven.raft.v1.Programs.others:type_name -> rivven.raft.v1.ReplicaProgram
+	5,  // 7: rivven.raft.v1.Vocabulary.messages:type_name -> rivven.raft.v1.KnownMessage
+	0,  // 8: rivven.raft.v1.Survey.hop:type_name -> rivven.raft.v1.Survey.Hop
+	11, // 9: rivven.raft.v1.NodeHeartbeat.steps:type_name -> rivven.raft.v1.GroupStep
+	1,  // 10: rivven.raft.v1.GroupStep.step:type_name -> rivven.raft.v1.Step
+	22, // 11: rivven.raft.v1.LogEntry.id:type_name -> rivven.consensus.v1.ProposalID
+	23, // 12: rivven.raft.v1.LogEntry.command:type_name -> google.protobuf.Any
+	20, // 13: rivven.raft.v1.LogEntry.open_session:type_name -> rivven.raft.v1.LogEntry.OpenSession
+	24, // 14: rivven.raft.v1.ChangeContext.peers:type_name -> rivven.consensus.v1.Peer
+	24, // 15: rivven.raft.v1.AddressBook.peers:type_name -> rivven.consensus.v1.Peer
+	18, // 16: rivven.raft.v1.SessionTable.sessions:type_name -> rivven.raft.v1.SessionState
+	17, // 17: rivven.raft.v1.SessionTable.used_fields:type_name -> rivven.raft.v1.UsedField
+	19, // 18: rivven.raft.v1.SessionState.results:type_name -> rivven.raft.v1.StoredResult
+	23, // 19: rivven.raft.v1.StoredResult.result:type_name -> google.protobuf.Any
+	25, // 20: rivven.raft.v1.StoredResult.refusal:type_name -> rivven.consensus.v1.Failed
+	21, // [21:21] is the sub-list for method output_type
+	21, // [21:21] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_raftactor_wire_raft_proto_init() }
@@ -1311,7 +1585,7 @@ func file_raftactor_wire_raft_proto_init() {
 	if File_raftactor_wire_raft_proto != nil {
 		return
 	}
-	file_raftactor_wire_raft_proto_msgTypes[7].OneofWrappers = []any{
+	file_raftactor_wire_raft_proto_msgTypes[11].OneofWrappers = []any{
 		(*LogEntry_Command)(nil),
 		(*LogEntry_OpenSession_)(nil),
 	}
@@ -1321,7 +1595,7 @@ func file_raftactor_wire_raft_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_raftactor_wire_raft_proto_rawDesc), len(file_raftactor_wire_raft_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   16,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

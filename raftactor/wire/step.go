@@ -17,7 +17,7 @@ func (*Step) CompleteVT() {}
 // plain reports whether a Step has only instances and messages.
 func (x *Step) plain() bool {
 	return x.GetQuiesce() == nil && !x.GetUnquiesce() && !x.GetRebuild() && x.GetSurvey() == nil && x.GetState() == nil &&
-		x.GetCommitted() == nil &&
+		x.GetCommitted() == nil && x.GetPrograms() == nil &&
 		x.GetBudgetLevel() == 0 && !x.GetShort() && !x.GetSpared() && !x.GetOnlyDiskFull() && len(x.ProtoReflect().GetUnknown()) == 0
 }
 

@@ -58,7 +58,7 @@ func TestStepIsEncodedAndDecodedAsByTheLibrary(t *testing.T) {
 
 // These messages are encoded by hand: a new field must be added there, too.
 func TestStepKnowsAllFields(t *testing.T) {
-	for m, known := range map[proto.Message]int{&Step{}: 13, &raftpb.Message{}: 14, &raftpb.Entry{}: 4, &LogEntry{}: 6} {
+	for m, known := range map[proto.Message]int{&Step{}: 14, &raftpb.Message{}: 14, &raftpb.Entry{}: 4, &LogEntry{}: 6} {
 		if d := m.ProtoReflect().Descriptor(); d.Fields().Len() != known {
 			t.Errorf("%s has %d fields, %d are encoded by hand", d.FullName(), d.Fields().Len(), known)
 		}

@@ -85,8 +85,10 @@ func packageOf(hunt string) string {
 
 // usesKit is false for a test in an internal package, which the kit itself may import. Such a hunt has no seeds.
 // The groups of Kafka's clients are an exception, because only a test below node/ can reach them. Their server runs outside the kit.
+// Raft's own tests have a world of their own.
 func usesKit(hunt string) bool {
-	if slices.Contains([]string{"../node/kafka", "../ringactor/metadata", "../ringactor/topiclog/consumer"}, path.Dir(hunt)) {
+	withoutKit := []string{"../node/kafka", "../raftactor", "../ringactor/metadata", "../ringactor/topiclog/consumer"}
+	if slices.Contains(withoutKit, path.Dir(hunt)) {
 		return false
 	}
 	return !strings.Contains(hunt, "/internal/") || strings.Contains(hunt, "/kafkagroups/")

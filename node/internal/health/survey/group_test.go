@@ -147,6 +147,27 @@ func TestJudgement(t *testing.T) {
 	}
 }
 
+func TestCanStopIgnoresOnlyTheHaltedReplicasOfANode(t *testing.T) {
+	v := healthyView(2)
+	for _, r := range v.replicas[cart][1:] {
+		r.Halted = "this program doesn't know field 2"
+	}
+	v.judge()
+	for node, want := range map[uint64]client.StopAnswer{1: client.StopUnsafe, 2: client.StopSafe, 3: client.StopSafe} {
+		if check := v.CanStop(node); check.Answer != want {
+			t.Errorf("%+v, want %s", check, want)
+		}
+	}
+
+	v = healthyView(2)
+	v.replicas[cart][1].Halted = "this program doesn't know field 2"
+	v.replicas["cart.1.1"][2].Loading = true
+	v.judge()
+	if check := v.CanStop(2); check.Answer != client.StopUnsafe {
+		t.Errorf("its other replica is needed, but the answer is %+v", check)
+	}
+}
+
 // A recovery or a restore gives a node's replicas new ids, and the metadata learns them later.
 func TestRecoveredReplicaHasNotLostItsData(t *testing.T) {
 	for leader, want := range map[uint64]string{0: "node 1 follows no leader", 11: "node 2 is down"} {

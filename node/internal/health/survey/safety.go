@@ -197,7 +197,8 @@ func (g *Group) without(id uint64) (client.StopAnswer, string) {
 	remains := func(least standing) func(member) bool {
 		return func(m member) bool { return m.node.id != id && !m.node.stopping && m.standing >= least }
 	}
-	needed := slices.ContainsFunc(g.members(), func(m member) bool { return m.node.id == id })
+	// A halted replica takes no part in its group, and often only a restart with another program mends it.
+	needed := slices.ContainsFunc(g.members(), func(m member) bool { return m.node.id == id && m.standing != halted })
 	switch {
 	case g.State == client.GroupUnknown && (needed || g.Partition.GetSettledVersion() < g.Partition.GetVersion()):
 		return client.StopUnknown, g.example() + " could not be observed"
