@@ -130,7 +130,7 @@ type TrimLog struct {
 	DryRun bool `json:"dry_run,omitempty"`
 }
 
-// LogTrimmed is the result of a trim. The events of one append go together, so a few more may stay than you asked for.
+// LogTrimmed is the result of a trim. An own storage removes only whole appends, so more events may stay there.
 type LogTrimmed struct {
 	Partition uint32 `json:"partition"`
 	Start     uint64 `json:"start"`   // the offset of the oldest event that is left

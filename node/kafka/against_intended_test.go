@@ -68,10 +68,6 @@ var intended = []intention{
 		reason: "Such a record would delay Kafka's retention, but ours goes by the leader's clock.",
 	},
 	{
-		step: "delete-records: within a batch", field: "*.LowWatermark", kafka: "3", we: "2",
-		reason: "The log removes only whole batches.",
-	},
-	{
 		step: "idempotence: * again|announced: * again|drawn-records-*", field: "Produce.*.LogAppendTime", we: "-1",
 		reason: "Kafka answers a repeated batch with the producer's own time. We give the same answer as the first time.",
 	},

@@ -62,7 +62,7 @@ type Log struct {
 
 func logOf(r logcopy.Result) Log {
 	return Log{
-		Topic: r.Topic, TopicID: r.TopicID, Partition: r.Partition, Start: r.Start.Offset, End: r.End.Offset, Bytes: r.Bytes,
+		Topic: r.Topic, TopicID: r.TopicID, Partition: r.Partition, Start: r.FirstOffset(), End: r.End.Offset, Bytes: r.Bytes,
 		Short: r.Short, Missing: r.Missing, IsDeleted: r.IsDeleted, Folder: r.Folder, Survived: r.Survived,
 	}
 }

@@ -84,7 +84,7 @@ func TestOnlyAcknowledgedEventsExpire(t *testing.T) {
 	})
 }
 
-func TestTrimRemovesWholeBatchesEverywhere(t *testing.T) {
+func TestTrimRemovesEventsEverywhere(t *testing.T) {
 	simulate(t, testkit.Scenario{}, func(c *cluster) {
 		c.create("orders", topic.Config{Partitions: 1})
 		n := c.follower("orders")
@@ -94,14 +94,14 @@ func TestTrimRemovesWholeBatchesEverywhere(t *testing.T) {
 		c.check(errors.Is(err, partition.ErrCursorLost), "trimming beyond the end: %v", err)
 		for _, before := range []uint64{2, 0} {
 			start, err := c.logs(n).Trim(c.ctx, "orders", 0, topiclog.Cursor{Offset: before})
-			c.check(err == nil && start.Offset == 1, "the log starts at %v; error %v", start, err)
+			c.check(err == nil && start.Offset == 2, "the log starts at %v; error %v", start, err)
 		}
 		first, err := topiclog.ParseCursor("0")
 		c.must(err)
-		c.expectLost(n, "orders", first, 1)
+		c.expectLost(n, "orders", first, 2)
 		old := c.leader("orders")
 		c.now(func() { old.Crash(testkit.LoseUnsynced) })
-		c.expect(n, "orders", fromStart, "milk", "honey")
+		c.expect(n, "orders", fromStart, "honey")
 	})
 }
 

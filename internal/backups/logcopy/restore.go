@@ -42,6 +42,8 @@ type Copy interface {
 	Reset(ctx context.Context, start Position) error
 	// Append also accepts the gaps among the batches.
 	Append(ctx context.Context, batches []Batch) error
+	// RaiseFloor hides the events before an offset from readers, if the copy has that offset.
+	RaiseFloor(ctx context.Context, offset uint64) error
 	Close() error
 }
 
@@ -135,7 +137,7 @@ func (r *Restore) Write(ctx context.Context, l Log, pieces iter.Seq2[Piece, erro
 	result := Result{Log: l, Folder: folder.Path(), Survived: c.End() != Position{}}
 	switch {
 	case !result.Survived:
-		err = fill(ctx, c, l.Start, pieces)
+		err = fill(ctx, c, l.Start, l.Floor, pieces)
 	case c.End().Before(l.End):
 		err = extend(ctx, c, l.Start, pieces)
 	default:
@@ -152,7 +154,7 @@ func (r *Restore) Write(ctx context.Context, l Log, pieces iter.Seq2[Piece, erro
 	return result, nil
 }
 
-func fill(ctx context.Context, c Copy, start Position, pieces iter.Seq2[Piece, error]) error {
+func fill(ctx context.Context, c Copy, start Position, floor uint64, pieces iter.Seq2[Piece, error]) error {
 	if start != c.End() {
 		if err := c.Reset(ctx, start); err != nil {
 			return err
@@ -160,6 +162,7 @@ func fill(ctx context.Context, c Copy, start Position, pieces iter.Seq2[Piece, e
 	}
 	for piece, err := range pieces {
 		if err == nil && piece.From != c.End() {
+			floor = 0 // its batch was removed during the backup
 			err = c.Reset(ctx, piece.From)
 		}
 		if err == nil {
@@ -169,7 +172,7 @@ func fill(ctx context.Context, c Copy, start Position, pieces iter.Seq2[Piece, e
 			return err
 		}
 	}
-	return nil
+	return c.RaiseFloor(ctx, floor)
 }
 
 // extend lets a surviving copy catch up. It never deletes events, because they may exist nowhere else.

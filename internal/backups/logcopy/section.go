@@ -41,12 +41,13 @@ func PieceRecord(p Piece) []byte {
 }
 
 // Emptied returns a log that starts where this one does, and has no batch yet.
-func (l *Log) Emptied() Log { return Log{Key: l.Key, Start: l.Start, End: l.Start} }
+func (l *Log) Emptied() Log { return Log{Key: l.Key, Start: l.Start, End: l.Start, Floor: l.Floor} }
 
 // Add counts the next piece of a log in a file.
 func (l *Log) Add(p Piece) {
 	if p.From != l.End {
 		l.Start, l.Bytes = p.From, 0
+		l.Floor = 0
 	}
 	l.End = p.End()
 	l.Bytes += p.Bytes()

@@ -165,8 +165,9 @@ func (a topicCommands) trim(o *command.Connection) *cobra.Command {
 	c := &cobra.Command{
 		Use: "trim NAME [PARTITION]", Short: "Remove the oldest events of a log", Args: cobra.RangeArgs(1, 2), ValidArgsFunction: o.CompleteTopics,
 		Long: `Remove the oldest events of a replicated log for good, from one partition or
-from all. This also works when the disks are full. The events of one append go
-together, so a few more may stay than you asked for, or than --dry-run shows.
+from all. This also works when the disks are full. No reader gets the events
+any more. If the offset lies inside an append, all of that append stays on the
+disks and in backups until a trim or the retention passes its end.
 If a consumer or a Kafka group hasn't handled the events, or that is unknown, the
 command names them and removes nothing until you add --accept-loss.
 
@@ -236,6 +237,10 @@ func (a topicCommands) trimPartitions(ctx context.Context, c *client.Client, arg
 		}
 		if err != nil {
 			return partlyDone(i, len(partitions), err)
+		}
+		if trim.Offset != nil && result.Start < *trim.Offset {
+			return fmt.Errorf("the events from offset %d up to %d can still be read, because this log removes only whole appends: "+
+				"an own storage always does, and any log until all nodes are upgraded", result.Start, *trim.Offset)
 		}
 		results = append(results, result)
 		t.Row(args[0], partition, result.Start, result.Removed)

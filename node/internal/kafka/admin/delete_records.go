@@ -22,8 +22,8 @@ const highWatermark = -1
 // Kafka moves a partition's start to exactly the given offset, or to the high-water mark for -1. It refuses a topic whose
 // cleanup.policy lacks delete.
 //
-// Our logs remove only whole appends. If one has the offsets 2 to 4, deleting all before 3 makes the log start at 2, and the
-// response says so.
+// A log in an app's own storage removes only whole appends. If one has the offsets 2 to 4, deleting all before 3 makes that
+// log start at 2, and the response says so.
 func (h *Handlers) DeleteRecords(c *wire.Call, r *kmsg.DeleteRecordsRequest, out *kmsg.DeleteRecordsResponse) {
 	ctx, cancel := adminContext(c, r.TimeoutMillis)
 	defer cancel()
@@ -56,7 +56,7 @@ func (h *Handlers) DeleteRecords(c *wire.Call, r *kmsg.DeleteRecordsRequest, out
 	c.RunAll(jobs)
 }
 
-// trim returns the new start of the log. That can be a little before the offset, because the events of one append go together.
+// trim returns the new start of the log.
 func (h *Handlers) trim(ctx context.Context, key topic.Key, before int64) (int64, error) {
 	start, end, err := h.Logs.Bounds(ctx, key.Topic, key.Partition)
 	switch {

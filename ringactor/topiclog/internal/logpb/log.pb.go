@@ -959,6 +959,7 @@ type Answer struct {
 	Bytes         int64      `protobuf:"varint,11,opt,name=bytes,proto3" json:"bytes,omitempty"` // of the whole log, for an Export
 	Peak          uint64     `protobuf:"varint,12,opt,name=peak,proto3" json:"peak,omitempty"`   // for SkipOlder: an offset that probably lies shortly before the highest time
 	Undecided     *Undecided `protobuf:"bytes,13,opt,name=undecided,proto3" json:"undecided,omitempty"`
+	Floor         uint64     `protobuf:"varint,14,opt,name=floor,proto3" json:"floor,omitempty"` // for an Export, whose start is that of the stored batches
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1082,6 +1083,13 @@ func (x *Answer) GetUndecided() *Undecided {
 		return x.Undecided
 	}
 	return nil
+}
+
+func (x *Answer) GetFloor() uint64 {
+	if x != nil {
+		return x.Floor
+	}
+	return 0
 }
 
 // Undecided says where a log may have records of open or lost transactions.
@@ -2058,7 +2066,9 @@ type Order struct {
 	// They go with reset_to.
 	Stamps *Stamps `protobuf:"bytes,11,opt,name=stamps,proto3" json:"stamps,omitempty"`
 	// The leader has just read its whole log, so the follower with this instance may drop its damaged one.
-	Discard       bool `protobuf:"varint,12,opt,name=discard,proto3" json:"discard,omitempty"`
+	Discard bool `protobuf:"varint,12,opt,name=discard,proto3" json:"discard,omitempty"`
+	// It goes with start: readers get no event before this offset, which lies inside the log's first batch.
+	Floor         uint64 `protobuf:"varint,13,opt,name=floor,proto3" json:"floor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2177,6 +2187,13 @@ func (x *Order) GetDiscard() bool {
 	return false
 }
 
+func (x *Order) GetFloor() uint64 {
+	if x != nil {
+		return x.Floor
+	}
+	return 0
+}
+
 // Report tells the leader what a follower has synced. The high watermark is computed from these ends.
 type Report struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2194,7 +2211,8 @@ type Report struct {
 	// Only for a compacted log: the bytes that its disk can still take.
 	RoomLeft *int64 `protobuf:"varint,9,opt,name=room_left,json=roomLeft,proto3,oneof" json:"room_left,omitempty"`
 	// The same with the part of its margin that the cleaner may use.
-	RoomWithMargin int64 `protobuf:"varint,10,opt,name=room_with_margin,json=roomWithMargin,proto3" json:"room_with_margin,omitempty"`
+	RoomWithMargin int64  `protobuf:"varint,10,opt,name=room_with_margin,json=roomWithMargin,proto3" json:"room_with_margin,omitempty"`
+	Floor          uint64 `protobuf:"varint,11,opt,name=floor,proto3" json:"floor,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -2299,6 +2317,13 @@ func (x *Report) GetRoomWithMargin() int64 {
 	return 0
 }
 
+func (x *Report) GetFloor() uint64 {
+	if x != nil {
+		return x.Floor
+	}
+	return 0
+}
+
 var File_ringactor_topiclog_internal_logpb_log_proto protoreflect.FileDescriptor
 
 const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
@@ -2397,7 +2422,7 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\rskips_records\x18\n" +
 	" \x01(\bR\fskipsRecordsB\n" +
 	"\n" +
-	"\b_wait_ms\"\x87\x04\n" +
+	"\b_wait_ms\"\x9d\x04\n" +
 	"\x06Answer\x12.\n" +
 	"\x05start\x18\x01 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x05start\x12*\n" +
 	"\x03end\x18\x02 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x03end\x12(\n" +
@@ -2412,7 +2437,8 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	" \x01(\v2\x19.rivven.topiclog.v1.PatchR\x05patch\x12\x14\n" +
 	"\x05bytes\x18\v \x01(\x03R\x05bytes\x12\x12\n" +
 	"\x04peak\x18\f \x01(\x04R\x04peak\x12;\n" +
-	"\tundecided\x18\r \x01(\v2\x1d.rivven.topiclog.v1.UndecidedR\tundecided\"\x86\x01\n" +
+	"\tundecided\x18\r \x01(\v2\x1d.rivven.topiclog.v1.UndecidedR\tundecided\x12\x14\n" +
+	"\x05floor\x18\x0e \x01(\x04R\x05floor\"\x86\x01\n" +
 	"\tUndecided\x127\n" +
 	"\x06firsts\x18\x01 \x03(\v2\x1f.rivven.topiclog.v1.FirstRecordR\x06firsts\x12!\n" +
 	"\funknown_from\x18\x02 \x01(\x04R\vunknownFrom\x12\x1d\n" +
@@ -2487,7 +2513,7 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x14\n" +
 	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\x12/\n" +
 	"\x05order\x18\x04 \x01(\v2\x19.rivven.topiclog.v1.OrderR\x05order\x122\n" +
-	"\x06report\x18\x05 \x01(\v2\x1a.rivven.topiclog.v1.ReportR\x06report\"\xca\x03\n" +
+	"\x06report\x18\x05 \x01(\v2\x1a.rivven.topiclog.v1.ReportR\x06report\"\xe0\x03\n" +
 	"\x05Order\x12\x14\n" +
 	"\x05round\x18\x01 \x01(\x04R\x05round\x12\x12\n" +
 	"\x04asks\x18\x02 \x01(\bR\x04asks\x12.\n" +
@@ -2502,7 +2528,8 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\x05probe\x18\n" +
 	" \x01(\x04R\x05probe\x122\n" +
 	"\x06stamps\x18\v \x01(\v2\x1a.rivven.topiclog.v1.StampsR\x06stamps\x12\x18\n" +
-	"\adiscard\x18\f \x01(\bR\adiscard\"\xe4\x02\n" +
+	"\adiscard\x18\f \x01(\bR\adiscard\x12\x14\n" +
+	"\x05floor\x18\r \x01(\x04R\x05floor\"\xfa\x02\n" +
 	"\x06Report\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x1a\n" +
 	"\binstance\x18\x02 \x01(\x06R\binstance\x12.\n" +
@@ -2514,7 +2541,8 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\adamaged\x18\b \x01(\bR\adamaged\x12 \n" +
 	"\troom_left\x18\t \x01(\x03H\x00R\broomLeft\x88\x01\x01\x12(\n" +
 	"\x10room_with_margin\x18\n" +
-	" \x01(\x03R\x0eroomWithMarginB\f\n" +
+	" \x01(\x03R\x0eroomWithMargin\x12\x14\n" +
+	"\x05floor\x18\v \x01(\x04R\x05floorB\f\n" +
 	"\n" +
 	"_room_left*7\n" +
 	"\x04Room\x12\x0f\n" +

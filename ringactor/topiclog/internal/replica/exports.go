@@ -41,7 +41,7 @@ func (es *exports) admit(ctx actor.Context, m *logpb.Request) {
 		ctx.Respond(because(logpb.ReasonOwnStorage, partition.CodeInvalid, "it is in a storage of the app's own"))
 	case m.Export.Through == nil:
 		l.cleaning.keepStart(time.Duration(m.Export.KeepStartMs) * time.Millisecond)
-		answer := l.answer()
+		answer := es.bounds()
 		answer.Bytes = l.disk.Bytes
 		l.confirmations.answer(ctx, ctx.Sender(), answer)
 	case storage.Compare(through, l.committed()) > 0:
@@ -53,13 +53,21 @@ func (es *exports) admit(ctx actor.Context, m *logpb.Request) {
 	}
 }
 
+// bounds returns an answer whose start is that of the stored batches.
+func (es *exports) bounds() *logpb.Answer {
+	answer := es.l.answer()
+	answer.Start = logpb.MarkOf(es.l.disk.start)
+	answer.Floor = es.l.disk.Floor.Offset
+	return answer
+}
+
 func (es *exports) nextJob(actor.Context) *job {
 	l := es.l
 	es.waiting = slices.DeleteFunc(es.waiting, func(e *export) bool { return l.env.Boot() > e.Deadline })
 	if len(es.waiting) == 0 {
 		return nil
 	}
-	e, answer, gaps := es.waiting[0], l.answer(), l.disk.Gaps
+	e, answer, gaps := es.waiting[0], es.bounds(), l.disk.Gaps
 	return &job{
 		pool: &l.node.reading,
 		work: func(ctx context.Context, log packedLog) error { return e.read(ctx, log, gaps, answer) },

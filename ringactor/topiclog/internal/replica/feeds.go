@@ -109,6 +109,7 @@ func (fs *feeds) tellWith(ctx actor.Context, f *feed, order *logpb.Order) {
 	if f.toldStart != (topic.Position{}) {
 		order.Start = logpb.MarkOf(f.toldStart)
 	}
+	order.Floor = f.toldFloor
 	ctx.Send(fs.l.node.exchange, &exchange.Tell{Port: fs.l.port, To: f.to, Note: fs.noteFor(f, order)})
 }
 
@@ -152,13 +153,16 @@ func (fs *feeds) onReport(ctx actor.Context, node uint64, report *logpb.Report) 
 	if report.End.Position() != f.end {
 		l.watchUntil = max(l.watchUntil, l.env.Boot()+3*slowCheck)
 	}
-	if report.Start.Position() != f.start {
+	if report.Start.Position() != f.start || report.Floor != f.floor {
 		f.startDueAt = 0
 	}
 	f.update(report, l.env.Boot())
 	f.probe, f.damaged = report.Probe, report.Damaged
 	f.roomLeft, f.roomWithMargin = report.RoomLeft, report.RoomWithMargin
-	if !f.isSidelined || fs.isRequired(f) { // otherwise the watermark would hold writes back to let it rejoin
+	// The watermark would hold writes back to let a sidelined follower rejoin. One that rejoined without the floor
+	// could be elected, and would serve deleted events.
+	mayJoin := !f.isSidelined && !f.canTakeFloor(l.disk.Floor.Offset)
+	if mayJoin || fs.isRequired(f) {
 		l.onSynced(f.Peer, f.end)
 	}
 	if report.Restarts >= f.round {
@@ -166,7 +170,7 @@ func (fs *feeds) onReport(ctx actor.Context, node uint64, report *logpb.Report) 
 		f.toldSafe = 0
 	}
 	if f.end.Epoch == l.epoch {
-		l.retention.adopt(f.start)
+		l.retention.adopt(f.start, f.floor)
 	}
 	if report.Room != f.room {
 		f.room, f.fullAt = report.Room, f.end.Offset
@@ -228,8 +232,16 @@ func (fs *feeds) isBeforeStart(f *feed) bool {
 }
 
 func (fs *feeds) shareStart(ctx actor.Context, f *feed) {
-	if start := fs.l.disk.start; f.toldStart != start && storage.Compare(f.start, start) < 0 && storage.Compare(f.end, start) >= 0 {
+	start, floor := fs.l.disk.start, fs.l.disk.Floor.Offset
+	needsStart := f.toldStart != start && storage.Compare(f.start, start) < 0 && storage.Compare(f.end, start) >= 0
+	needsFloor := f.toldFloor != floor && f.canTakeFloor(floor)
+	if needsStart {
 		f.toldStart = start
+	}
+	if needsFloor {
+		f.toldFloor = floor
+	}
+	if needsStart || needsFloor {
 		fs.tell(ctx, f)
 	}
 }

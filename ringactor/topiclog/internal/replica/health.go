@@ -105,7 +105,7 @@ func (h *health) publish(ctx actor.Context, now time.Duration) time.Duration {
 		s.FutureMs = l.retention.postdated.timeMs
 		s.ExpiryWaits = l.retention.waitsForClocks || s.FutureMs != 0
 	}
-	s.Start = r.disk.start.Offset
+	s.Start = min(r.disk.readableStart().Offset, r.safe)
 	s.End = r.disk.end.Offset
 	s.Safe = r.safe
 	s.Bytes = r.disk.Bytes

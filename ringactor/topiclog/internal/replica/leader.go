@@ -169,7 +169,7 @@ func (l *leader) committed() topic.Position {
 
 // answer returns an answer with the log's bounds.
 func (l *leader) answer() *logpb.Answer {
-	return &logpb.Answer{Start: logpb.MarkOf(l.disk.start), End: logpb.MarkOf(l.committed())}
+	return &logpb.Answer{Start: logpb.MarkOf(l.disk.readableStart()), End: logpb.MarkOf(l.committed())}
 }
 
 func (l *leader) lost(next topic.Position, why string, offset uint64) *logpb.Answer {

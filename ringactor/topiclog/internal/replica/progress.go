@@ -31,6 +31,8 @@ type progress struct {
 	round, instance uint64
 	// start and end are from the last report. toldStart is the start that the follower was told in this round.
 	start, end, toldStart topic.Position
+	// floor and toldFloor are the same for a start inside a batch.
+	floor, toldFloor uint64
 
 	sent          topic.Position
 	inflight      []inflightOrder
@@ -56,6 +58,7 @@ const (
 
 func (p *progress) beginRound(state progressState, round uint64) {
 	p.state, p.round, p.toldStart, p.inflight, p.inflightBytes = state, round, topic.Position{}, nil, 0
+	p.toldFloor = 0
 	p.atDisk = 0
 }
 
@@ -82,6 +85,7 @@ func (p *progress) trusts(r *logpb.Report) bool {
 // update takes a report that is trusted.
 func (p *progress) update(r *logpb.Report, now time.Duration) {
 	p.instance, p.start, p.end = r.Instance, r.Start.Position(), r.End.Position()
+	p.floor = r.Floor
 	done := 0
 	for ; done < len(p.inflight) && storage.Compare(p.inflight[done].end, p.end) <= 0; done++ {
 		p.inflightBytes -= p.inflight[done].note.Size
@@ -90,6 +94,14 @@ func (p *progress) update(r *logpb.Report, now time.Duration) {
 		p.atDisk = now - cmp.Or(p.inflight[0].note.ArrivedAt(), now)
 	}
 	p.inflight = slices.Delete(p.inflight, 0, done)
+}
+
+// lacksFloor reports whether the follower would serve events before a floor.
+func (p *progress) lacksFloor(floor uint64) bool { return max(p.start.Offset, p.floor) < floor }
+
+// canTakeFloor reports whether the follower lacks a floor, although it has the batch in which that lies.
+func (p *progress) canTakeFloor(floor uint64) bool {
+	return p.lacksFloor(floor) && floor < p.end.Offset
 }
 
 // canSend reports whether further batches may leave on a lane.

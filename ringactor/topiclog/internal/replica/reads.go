@@ -138,7 +138,7 @@ var errNoSafeEvent = failure(partition.CodeUnavailable, "this replica has no saf
 
 // bounds returns an answer with the bounds within which a reader is served.
 func (rs *reads) bounds(r *reader) *logpb.Answer {
-	answer := &logpb.Answer{Start: logpb.MarkOf(rs.r.disk.start), At: logpb.MarkOf(r.from)}
+	answer := &logpb.Answer{Start: logpb.MarkOf(rs.r.disk.readableStart()), At: logpb.MarkOf(r.from)}
 	end, high := rs.r.disk.end, r.request.GetHigh()
 	switch l, _ := rs.authority(r); {
 	case l != nil:
@@ -177,7 +177,7 @@ func (rs *reads) place(ctx actor.Context, r *reader) {
 // the offset below which the reader may read. l is nil only if there is an event for the reader.
 func (rs *reads) check(ctx actor.Context, r *reader) (l *leader, high uint64, ok bool) {
 	l, refusal := rs.authority(r)
-	start, high := rs.r.disk.start, rs.bounds(r).End.GetOffset()
+	start, high := rs.r.disk.readableStart(), rs.bounds(r).End.GetOffset()
 	if r.fromStart {
 		r.from, r.isChecked = start, true
 	}
@@ -260,6 +260,9 @@ func (rs *reads) onErrand(ctx actor.Context, r *reader, e *errand) {
 		rs.finish(ctx, r, answer)
 	case r.seekMs != nil:
 		r.from = e.from
+		if start := l.disk.readableStart(); r.from.Offset < start.Offset {
+			r.from = start
+		}
 		if r.from.Offset >= l.highWatermark {
 			r.from = l.committed()
 		}

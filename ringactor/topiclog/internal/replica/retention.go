@@ -9,6 +9,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/logsettings"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
@@ -31,6 +32,8 @@ type retention struct {
 	trims            []*trim
 	// adopted is the highest start of any follower. The leader's own is lower if it has missed a trim, or lost its head.
 	adopted topic.Position
+	// adoptedFloor is the same for the floor, and takenFloor the last one that the storage was given for that reason.
+	adoptedFloor, takenFloor uint64
 	// waitsForClocks means that events would have expired by some clocks, but that no majority agrees.
 	waitsForClocks bool
 	postdated      postdated
@@ -41,9 +44,10 @@ type trim struct {
 	caller *actor.PID
 	before topic.Position
 	since  time.Duration
-	// isDone means that the leader has removed them, and waits for its followers to reach start.
+	// isDone means that the leader has removed them, and waits for its followers to reach start and floor.
 	isDone bool
 	start  topic.Position
+	floor  uint64
 }
 
 // onChange keeps all events if a setting is wrong.
@@ -67,7 +71,8 @@ func (rt *retention) onChange() {
 
 func (rt *retention) onGrowth() { rt.dueAt = 0 }
 
-func (rt *retention) adopt(start topic.Position) {
+func (rt *retention) adopt(start topic.Position, floor uint64) {
+	rt.adoptedFloor = max(rt.adoptedFloor, floor)
 	if storage.Compare(start, rt.adopted) > 0 {
 		rt.adopted = start
 	}
@@ -103,7 +108,7 @@ func (rt *retention) advance(ctx actor.Context, now time.Duration) (wakeAt time.
 	}
 	rt.trims = slices.DeleteFunc(rt.trims, func(t *trim) bool {
 		switch {
-		case t.isDone && rt.l.feeds.haveStart(t.start):
+		case t.isDone && rt.l.feeds.haveStart(t.start, t.floor):
 			ctx.Send(t.caller, rt.l.answer())
 		case now >= t.since+maxWait:
 			ctx.Send(t.caller, failure(partition.CodeUnknownOutcome, "its replicas have not all removed the events within "+maxWait.String()))
@@ -127,6 +132,10 @@ func (rt *retention) nextJob(actor.Context) *job {
 	if start := rt.adopted; storage.Compare(start, rt.l.disk.start) > 0 && storage.Compare(start, rt.l.disk.end) <= 0 && !rt.l.isDamaged() {
 		return &job{pool: &rt.l.node.writing, work: func(ctx context.Context, log packedLog) error { return log.TruncateStart(ctx, start) }}
 	}
+	if floor := rt.adoptedFloor; floor > max(rt.takenFloor, rt.l.disk.readableStart().Offset) {
+		rt.takenFloor = floor
+		return &job{pool: &rt.l.node.writing, work: func(ctx context.Context, log packedLog) error { return log.RaiseFloor(ctx, floor) }}
+	}
 	if i := slices.IndexFunc(rt.trims, func(t *trim) bool { return !t.isDone }); i >= 0 {
 		return rt.trim(rt.trims[i])
 	}
@@ -143,6 +152,8 @@ func (rt *retention) trim(t *trim) *job {
 	remove := removeBefore
 	if l.isCompacted() {
 		remove = removeExactly
+	} else if l.node.view.Table().State.MinFeatureLevel() >= featurelevel.ExactStart {
+		remove = hideBefore
 	}
 	withdraw := func() (wasWaiting bool) {
 		count := len(rt.trims)
@@ -162,6 +173,7 @@ func (rt *retention) trim(t *trim) *job {
 		},
 		then: func(ctx actor.Context) {
 			t.isDone, t.start = true, l.disk.start
+			t.floor = l.disk.Floor.Offset
 			if parted != nil && withdraw() {
 				l.confirmations.answer(ctx, t.caller, l.parted(*parted))
 			}
@@ -231,6 +243,14 @@ func removeBefore(ctx context.Context, log packedLog, offset uint64) error {
 		return err
 	}
 	return log.TruncateStart(ctx, next)
+}
+
+// hideBefore is removeBefore, and also hides the rest of the events before the offset from readers.
+func hideBefore(ctx context.Context, log packedLog, offset uint64) error {
+	if err := removeBefore(ctx, log, offset); err != nil {
+		return err
+	}
+	return log.RaiseFloor(ctx, offset)
 }
 
 // removeExactly removes nothing if a gap keeps the log from starting at an offset. A compacted log must start with an opening.

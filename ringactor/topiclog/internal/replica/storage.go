@@ -30,6 +30,7 @@ type packedLog interface {
 	FindTime(ctx context.Context, t time.Time) (topic.Position, error)
 	SkipOlder(ctx context.Context, from uint64, ms int64) (next, peak uint64, err error)
 	StartFor(ctx context.Context, offset uint64) (topic.Position, error)
+	RaiseFloor(ctx context.Context, offset uint64) error
 	Stamps(ctx context.Context) (*logpb.Stamps, error)
 	Handover(ctx context.Context) (*logpb.Stamps, error)
 	KeepWriters(limit writertable.Count)
@@ -118,6 +119,8 @@ func (ownLog) SkipOlder(_ context.Context, from uint64, _ int64) (next, peak uin
 }
 
 func (ownLog) Outline(context.Context, uint64) ([]*logpb.Batch, error) { return nil, nil }
+
+func (ownLog) RaiseFloor(context.Context, uint64) error { return nil }
 
 func (ownLog) UseJournal(segments.JournalOwner) {}
 

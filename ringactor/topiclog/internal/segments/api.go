@@ -50,6 +50,8 @@ type Log interface {
 	SkipOlder(ctx context.Context, from uint64, ms int64) (next, peak uint64, err error)
 	// StartFor returns the last position up to an offset at which a batch with events ends.
 	StartFor(ctx context.Context, offset uint64) (topic.Position, error)
+	// RaiseFloor durably notes that readers get no event before an offset inside a batch. The status has the result.
+	RaiseFloor(ctx context.Context, offset uint64) error
 	// Stamps returns what the log remembers of the writers before its start, or nil.
 	Stamps(ctx context.Context) (*logpb.Stamps, error)
 	// Handover is Stamps together with the table of writers, for a copy that begins at this log's start.
@@ -103,6 +105,8 @@ type Status struct {
 	SegmentBytes int64
 	// The events below the offset Safe were acknowledged.
 	Safe uint64
+	// Floor is where readers begin, if that is after the log's start. Otherwise it is zero.
+	Floor topic.Position
 	// Gaps has those that are known, in order. They never change.
 	Gaps    []*logpb.Gap
 	Writers WritersStatus

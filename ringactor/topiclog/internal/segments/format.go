@@ -17,6 +17,7 @@ const (
 	headMagic2     = "RVTLOG02"
 	headMagic3     = "RVTLOG03"
 	headMagic4     = "RVTLOG04"
+	headMagic5     = "RVTLOG05"
 	segmentMagic   = "RVTSEG01"
 	writersMagic   = "RVTWRT01"
 	landmarksMagic = "RVTMRK01"
@@ -31,6 +32,7 @@ const (
 	headSize          = 2 * slotSize
 	stateSize2        = 8 + 21*8 + 4
 	stateSize4        = stateSize2 + 3*8
+	stateSize5        = stateSize4 + 2*8
 	segmentHeaderSize = 8 + 5*8 + 4
 	writersHeaderSize = 8 + 3*8 + 4
 	stretchSize       = 8 + 5*8 + 4
@@ -122,7 +124,8 @@ type cursor struct {
 // isKnownHeadMagic reports whether this program can read a head with that magic.
 func isKnownHeadMagic(magic string) bool {
 	variant := variantOf([]byte(magic))
-	return slices.ContainsFunc([]string{headMagic, headMagic2, headMagic3, headMagic4}, func(plain string) bool { return magic == variant.magic(plain) })
+	known := []string{headMagic, headMagic2, headMagic3, headMagic4, headMagic5}
+	return slices.ContainsFunc(known, func(plain string) bool { return magic == variant.magic(plain) })
 }
 
 // encodeRecord returns a magic, some numbers, and their checksum.
@@ -165,6 +168,10 @@ func (s *state) encode() []byte {
 	fields = append(fields, s.saves, s.safe, uint64(s.memo.at), uint64(s.memo.size), uint64(s.memo.sum))
 	magic := headMagic2
 	switch {
+	case s.floor.Offset > 0:
+		magic = headMagic5
+		fields = append(fields, s.trimmed.fields()...)
+		fields = append(fields, s.floor.Epoch, s.floor.Offset)
 	case s.lingers():
 		magic = headMagic4
 		fields = append(fields, s.trimmed.fields()...)
@@ -181,11 +188,13 @@ func decodeCursor(f []uint64) cursor {
 }
 
 func decodeState(data []byte) (s state, ok bool) {
-	var f [24]uint64
+	var f [26]uint64
 	isVersion3, size := false, stateSize2
 	s.variant = variantOf(data)
 	switch {
-	case decodeRecord(data, s.magic(headMagic4), f[:]):
+	case decodeRecord(data, s.magic(headMagic5), f[:]):
+		isVersion3, size = f[15]&flagJournaled != 0, stateSize5
+	case decodeRecord(data, s.magic(headMagic4), f[:24]):
 		isVersion3, size = f[15]&flagJournaled != 0, stateSize4
 	case decodeRecord(data, s.magic(headMagic3), f[:21]):
 		isVersion3 = true
@@ -197,12 +206,15 @@ func decodeState(data []byte) (s state, ok bool) {
 		start: decodeCursor(f[7:]), check: decodeCursor(f[10:]), synced: int64(f[13]), run: uint32(f[14]),
 		cut: f[15]&flagCut != 0, settled: f[15]&flagSettled != 0, journaled: f[15]&flagJournaled != 0,
 		isVersion3: isVersion3, saves: f[16], safe: f[17], memo: extent{int64(f[18]), int64(f[19]), uint32(f[20])},
-		trimmed: decodeCursor(f[21:]), variant: s.variant,
+		trimmed: decodeCursor(f[21:]), floor: topic.Position{Epoch: f[24], Offset: f[25]}, variant: s.variant,
 	}
 	if s.isVersion2() {
 		s.landmarks = decodeLandmarks(data, size)
 	}
-	if size == stateSize4 && (!s.isVersion2() || s.trimmed.pos <= s.start.pos || s.trimmed.pos > s.synced) {
+	if size == stateSize5 && (!s.isVersion2() || s.floor.Offset == 0) {
+		return s, false
+	}
+	if (size == stateSize4 || s.lingers()) && (!s.isVersion2() || s.trimmed.pos <= s.start.pos || s.trimmed.pos > s.synced) {
 		return s, false
 	}
 	return s, s.low <= s.high && s.first <= s.last && s.last <= s.high && f[18] <= 4*maxMemo && f[19] <= maxMemo &&

@@ -47,6 +47,7 @@ func (tr *truncator) mayLinger(before cursor) bool {
 // noteTrim makes a new start durable. A member of the journal shares the sync for that, and stays a member.
 func (tr *truncator) noteTrim(ctx context.Context, at cursor) error {
 	tr.head.trimmed = at
+	tr.head.cutFloor(tr.frames.tail)
 	tr.frames.forgetOldest()
 	if tr.appender.storeTrim(ctx) {
 		tr.head.outdateSeal()

@@ -242,6 +242,7 @@ func (l *log) describe(ctx context.Context) (Status, error) {
 		OldestMs:     oldestMs,
 		SegmentBytes: l.options.segmentBytes,
 		Safe:         l.head.safe,
+		Floor:        l.head.floor,
 		Gaps:         l.gaps.all,
 		Writers:      l.writers.report(),
 		SetAside:     l.files.takeSetAside(),

@@ -116,6 +116,11 @@ func (l *log) TruncateStart(ctx context.Context, start topic.Position) error {
 	return l.change(ctx, func() error { return l.truncator.truncateStart(ctx, start) })
 }
 
+// RaiseFloor implements [Log].
+func (l *log) RaiseFloor(ctx context.Context, offset uint64) error {
+	return l.change(ctx, func() error { return l.truncator.raiseFloor(ctx, offset) })
+}
+
 // RemoveLingering implements [Log].
 func (l *log) RemoveLingering(ctx context.Context) error {
 	return l.change(ctx, func() error { return l.truncator.removeLingering(ctx) })

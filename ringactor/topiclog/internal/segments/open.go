@@ -80,6 +80,7 @@ func (rc *recovery) recover(ctx context.Context, newID topic.ID, inDoubt bool) e
 	if isStale { // the log may have been truncated since
 		rc.head.epochEnds = nil
 		rc.head.trimmed = cursor{}
+		rc.head.floor = topic.Position{}
 	}
 	from := rc.segments.active().from
 	if rc.head.start.pos >= from.pos {
@@ -104,6 +105,7 @@ func (rc *recovery) recover(ctx context.Context, newID topic.ID, inDoubt bool) e
 	if err != nil {
 		return err
 	}
+	rc.head.cutFloor(rc.frames.tail) // the journal may have brought a later trim
 	if err := rc.gaps.load(ctx, suspects); err != nil || !rc.sharing.wasLost {
 		return err
 	}

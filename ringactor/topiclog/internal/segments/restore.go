@@ -139,4 +139,8 @@ func (r restoredLog) Append(ctx context.Context, batches []logcopy.Batch) error 
 	return err
 }
 
+func (r restoredLog) RaiseFloor(ctx context.Context, offset uint64) error {
+	return r.log.RaiseFloor(ctx, offset)
+}
+
 func (r restoredLog) Close() error { return r.log.Close() }

@@ -33,6 +33,8 @@ type state struct {
 	// trimmed is zero unless the log was trimmed beyond start, and the frames in between still linger in the files.
 	// Such a state has version 4.
 	trimmed cursor
+	// floor is zero unless readers begin inside the first batch (floor.go). Such a state has version 5.
+	floor topic.Position
 	landmarks
 }
 
@@ -86,6 +88,7 @@ func (s *state) resetTo(at cursor) {
 	s.cut = true
 	s.safe = at.end.Offset
 	s.trimmed = cursor{}
+	s.floor = topic.Position{}
 }
 
 // onTidied notes that nothing is left over any more.

@@ -63,6 +63,7 @@ func (tr *truncator) onNewBounds() {
 	tr.frames.onBoundsMoved()
 	tr.head.cutLandmarks(tr.frames.tail)
 	tr.head.cutLingering(tr.frames.tail)
+	tr.head.cutFloor(tr.frames.tail)
 }
 
 // restart empties the log, and takes over what another copy knows of the writers before the start. stamps may be nil.
