@@ -40,7 +40,8 @@ type BackupPart = backup.Part
 // take effect at any later time. Errors are shown to anybody, so they must not contain credentials.
 type Bucket interface {
 	// Put stores an object as a whole. It appears in Get and List once Put has returned. A name is used
-	// again only for the same data.
+	// again only for the same data. If the bucket has no room, the error should wrap [syscall.ENOSPC].
+	// The node then leaves out the new events of topics, and still saves everything else.
 	Put(ctx context.Context, name string, data []byte) error
 	// Get returns length bytes from an offset, or fewer if the object ends before. If there is no such
 	// object, or it is in an archive from which it can't be read, the error wraps [io/fs.ErrNotExist].

@@ -40,6 +40,8 @@ type BackupStatus struct {
 	Checked time.Time `json:"checked,omitzero"`
 	// Broken names the kept points that can't be restored, such as "3 to 7, 12".
 	Broken string `json:"broken,omitempty"`
+	// Outlived is a point that is kept for longer than backup.keep, because all later ones have short logs.
+	Outlived uint64 `json:"outlived,omitempty"`
 	// Logs is nil unless the newest point contains logs.
 	Logs *BackupLogs `json:"logs,omitempty"`
 	// Upload is zero unless the next point has been uploading logs for some seconds.
@@ -101,6 +103,12 @@ func (c *Client) RenewBackup(ctx context.Context, o RenewOptions) error {
 // AcceptBackupLosses ends the finding [CauseBackupDamaged] for the points that are known to be broken.
 func (c *Client) AcceptBackupLosses(ctx context.Context) error {
 	return errorOf(Invoke(ctx, c, Operations.AcceptBackupLosses(), nil, nil))
+}
+
+// ExpireBackup gives up the point [BackupStatus.Outlived]. It returns before the next point has deleted it, which the status
+// shows. If there is no such point, the answer is CodeRefused.
+func (c *Client) ExpireBackup(ctx context.Context) error {
+	return errorOf(Invoke(ctx, c, Operations.ExpireBackup(), nil, nil))
 }
 
 // BackupOptions are the options of [Client.BackupWith].

@@ -64,6 +64,18 @@ func (operations) AcceptBackupLosses() (op operation.Of[none, none]) {
 	return op
 }
 
+func (operations) ExpireBackup() (op operation.Of[none, none]) {
+	op.Spec = declare(spec{
+		Route:    "POST /v1/backup/expire",
+		Needs:    operation.Admin,
+		Destroys: true,
+		Summary:  "Delete the last restore point with complete logs, which has outlived backup.keep.",
+		Answer:   "The cluster has noted the request, and deletes the point after it has written the next.",
+		Errors:   []int{409, 504},
+	})
+	return op
+}
+
 func (operations) PlanRepair() (op operation.Of[none, *Repair]) {
 	op.Spec = declare(spec{
 		Route:        "POST /v1/repair/plan",

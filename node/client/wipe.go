@@ -25,6 +25,8 @@ type WipeStatus struct {
 	// LastPointExpires is about when that point will be deleted, if the cluster keeps running and writing points. It is
 	// missing if the cluster no longer takes backups.
 	LastPointExpires time.Time `json:"last_point_expires,omitzero"`
+	// KeptPoint is one of those points that doesn't expire, because it is the last one with complete logs, or 0.
+	KeptPoint uint64 `json:"kept_point,omitempty"`
 }
 
 // WipingNode is a node that hasn't finished its part of a wipe.

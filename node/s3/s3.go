@@ -15,6 +15,8 @@ import (
 	"net/url"
 	"os"
 	"slices"
+	"strings"
+	"syscall"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -132,6 +134,9 @@ func (s *store) explain(err error) error {
 	}
 	status := answer.StatusCode
 	err = fmt.Errorf("the store at %s answers with the status %d and the code %.60q", s.Endpoint.Host, status, answer.Code)
+	if status == http.StatusInsufficientStorage || strings.HasSuffix(answer.Code, "QuotaExceeded") {
+		return fmt.Errorf("%w: %w", err, syscall.ENOSPC)
+	}
 	if status >= http.StatusInternalServerError || status == http.StatusTooManyRequests || status == http.StatusRequestTimeout || answer.Code == "RequestTimeout" {
 		return bucket.Outage(err)
 	}

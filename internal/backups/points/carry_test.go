@@ -28,12 +28,12 @@ func TestChainsThatAreCarriedOverShareNoObjectWithAWipedGroup(t *testing.T) {
 			r.Chains = append(r.Chains, &Chain{Group: g.name, Log: []Extent{e}})
 		}
 	}
-	must(first.flush(ctx))
+	must(first.Flush(ctx))
 
 	second := &Writer{Bucket: b, Series: "c", Ticket: 2}
 	kept, err := r.CarryOver(ctx, second, isWiped, func(kind string) bool { return kind == "user" })
 	must(err)
-	must(second.flush(ctx))
+	must(second.Flush(ctx))
 	var got []string
 	for _, c := range kept {
 		e := c.Log[0]

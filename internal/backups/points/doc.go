@@ -6,6 +6,7 @@
 //	SERIES/points/NAME    the manifest of a point, which exists once that is written
 //	SERIES/data/NAME      parts of the snapshots and logs of many groups
 //	SERIES/broken/NAME    marks points of which the bucket has lost something
+//	SERIES/reserve/NAME   random bytes, which keep room for the groups while logs fill the bucket
 //
 // For each group, a manifest has a chain: a snapshot and all entries after it, as extents of objects.
 // A point continues the chains of the one before it, or begins them again. The same goes for the logs of topics
@@ -19,5 +20,6 @@
 // follows, and the points are those that can be reached from the highest ticket ([Lineage]).
 //
 // So a point needs only objects with its own ticket, and objects that its predecessor needs. That lets
-// [Sweep] find all that can be deleted from the names and two manifests.
+// [Sweep] find all that can be deleted from the names and two manifests. It also reads the manifest of a point that
+// [Name.Skips] others, and that of the last complete one.
 package points

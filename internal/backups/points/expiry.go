@@ -15,7 +15,11 @@ import (
 // earlier destination.
 func OldestKept(manifests []Point, next Name, keep time.Duration) uint64 {
 	oldest := next.Oldest
-	for _, p := range Lineage(append(before(manifests, next.Ticket), Point{Name: next})) {
+	kept := Lineage(append(before(manifests, next.Ticket), Point{Name: next}))
+	for i, p := range kept {
+		if p.Skips && i > 0 { // the predecessor's own successor is gone, and was hardly younger
+			p.Elapsed = kept[i-1].Elapsed
+		}
 		if next.Elapsed-p.Elapsed >= keep {
 			oldest = p.Ticket
 		}
@@ -45,7 +49,7 @@ func Sweep(ctx context.Context, b bucket.Bucket, newest Point, m *Manifest) (dou
 	stock := takeStock(kept, objects)
 	stock.need(newest, m)
 	for i, p := range kept[:len(kept)-1] {
-		if i > 0 && p.Previous == kept[i-1].Ticket {
+		if i > 0 && p.Previous == kept[i-1].Ticket && !p.Skips {
 			continue
 		}
 		switch first, err := Open(ctx, b, p); { // no predecessor says what it needs
@@ -58,9 +62,18 @@ func Sweep(ctx context.Context, b bucket.Bucket, newest Point, m *Manifest) (dou
 			stock.need(p, first.Manifest)
 		}
 	}
+	if i, found := search(manifests, newest.Outlived()); found {
+		complete, err := Open(ctx, b, manifests[i])
+		if err != nil && !IsLoss(err) {
+			return nil, err
+		}
+		if err == nil {
+			complete.extents(func(e Extent) { stock.needed[e.Object] = true })
+		}
+	}
 	var expired, unused []string
 	for _, p := range manifests {
-		if _, found := search(kept, p.Ticket); !found {
+		if _, found := search(kept, p.Ticket); !found && p.Ticket != newest.Outlived() {
 			expired = append(expired, p.path())
 		}
 	}

@@ -23,6 +23,8 @@ const (
 type Log struct {
 	logcopy.Log
 	Extents []LogExtent `json:"extents,omitempty"`
+	// StoredFrom is where the batches of the first extent begin. It is zero if that is unknown.
+	StoredFrom logcopy.Position `json:"stored_from,omitzero"`
 	// Next is the unfinished upload of a compacted log that was cleaned after this one was saved. It takes this one's place
 	// once it is whole, because it lacks old keys until then. A restore ignores it.
 	Next *Log `json:"next,omitempty"`
@@ -100,22 +102,50 @@ func (l *Log) replace(from, to int, with ...LogExtent) {
 	}
 }
 
-// Put adds an extent that begins at the log's end, or stores it in place of those with the same batches.
-func (l *Log) Put(after logcopy.Position, e LogExtent) {
-	l.replace(l.countThrough(after), l.countThrough(e.End), e)
+// Put adds an extent that begins at the log's end, or stores it in place of those with the same batches. If its object
+// can't be written, call undo, and do so for later extents first.
+func (l *Log) Put(after logcopy.Position, e LogExtent) (undo func()) {
+	from, to := l.countThrough(after), l.countThrough(e.End)
+	replaced, storedFrom := slices.Clone(l.Extents[from:to]), l.StoredFrom
+	if from == 0 {
+		l.StoredFrom = after
+	}
+	l.replace(from, to, e)
+	return func() {
+		i := slices.Index(l.Extents, e)
+		if i < 0 { // it was trimmed meanwhile
+			return
+		}
+		if i == 0 {
+			l.StoredFrom = storedFrom
+		}
+		l.replace(i, i+1, slices.DeleteFunc(replaced, func(old LogExtent) bool { return !l.Start.Before(old.End) })...)
+	}
 }
 
 // Reset forgets all extents, and lets the log start at any position.
 func (l *Log) Reset(start logcopy.Position) {
 	l.Start = start
+	l.Floor = 0
 	l.replace(0, len(l.Extents))
 }
 
 // Trim forgets the extents before a position, which must belong to the saved history.
 func (l *Log) Trim(start logcopy.Position) {
 	if l.Start.Before(start) {
+		n := l.countThrough(start)
+		if n > 0 {
+			l.StoredFrom = l.Extents[n-1].End
+		}
 		l.Start = start
-		l.replace(0, l.countThrough(start))
+		l.replace(0, n)
+	}
+}
+
+// TrimExtents forgets only the extents that end up to a position, so that may belong to another history.
+func (l *Log) TrimExtents(start logcopy.Position) {
+	if n := l.countThrough(start); n > 0 {
+		l.Trim(l.Extents[n-1].End)
 	}
 }
 

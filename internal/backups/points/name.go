@@ -12,11 +12,13 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/backups/bucket"
 )
 
-// Stored format: the folders of a series, and the time in a name.
+// Stored format: the folders of a series, and the time and the optional fields in a name.
 const (
 	pointsFolder = "/points/"
 	dataFolder   = "/data/"
 	timeLayout   = "20060102T150405.000Z"
+	shortField   = "short"
+	skipsField   = "skips"
 )
 
 // Name is what the name of a manifest says, so that a listing is enough to choose a point.
@@ -32,17 +34,40 @@ type Name struct {
 	Time time.Time
 	// Token is random. It tells the points of two clusters apart that have the same id.
 	Token uint64
+
+	// IsShort says that the point has short logs. Complete is then the ticket of the last point without any, which is kept
+	// even if it is below Oldest. It is 0 if there is none, or if an operator has given it up.
+	IsShort  bool
+	Complete uint64
+	// Skips says that the points after Previous were given up for their room. This one may still need their objects.
+	Skips bool
+}
+
+// Outlived returns the ticket of a point that is kept only because it is the last complete one, or 0.
+func (n Name) Outlived() uint64 {
+	if n.Complete < n.Oldest {
+		return n.Complete
+	}
+	return 0
 }
 
 // String returns the name. It is a stored format, in which names have the order of their tickets.
+// Its optional fields are written only at feature level 14.
 func (n Name) String() string {
-	return fmt.Sprintf("%012d-%d-%d-%d-%s-%016x", n.Ticket, n.Previous, n.Oldest, n.Elapsed.Milliseconds(), n.Time.UTC().Format(timeLayout), n.Token)
+	text := fmt.Sprintf("%012d-%d-%d-%d-%s-%016x", n.Ticket, n.Previous, n.Oldest, n.Elapsed.Milliseconds(), n.Time.UTC().Format(timeLayout), n.Token)
+	if n.IsShort {
+		text += fmt.Sprint("-", shortField, n.Complete)
+	}
+	if n.Skips {
+		text += "-" + skipsField
+	}
+	return text
 }
 
 // ParseName is the inverse of [Name.String].
 func ParseName(text string) (Name, bool) {
 	fields := strings.Split(text, "-")
-	if len(fields) != 6 {
+	if len(fields) < 6 {
 		return Name{}, false
 	}
 	// After an error, a field doesn't lead back to its text.
@@ -53,7 +78,14 @@ func ParseName(text string) (Name, bool) {
 	n := Name{Ticket: number(0, 10, 39), Previous: number(1, 10, 39), Oldest: number(2, 10, 39), Token: number(5, 16, 64)}
 	n.Elapsed = time.Duration(number(3, 10, 43)) * time.Millisecond
 	n.Time, _ = time.Parse(timeLayout, fields[4])
-	return n, n.Previous < n.Ticket && n.Oldest <= n.Ticket && n.String() == text
+	for _, field := range fields[6:] {
+		if complete, ok := strings.CutPrefix(field, shortField); ok {
+			n.IsShort = true
+			n.Complete, _ = strconv.ParseUint(complete, 10, 39)
+		}
+		n.Skips = n.Skips || field == skipsField
+	}
+	return n, n.Complete < n.Ticket && n.Previous < n.Ticket && n.Oldest <= n.Ticket && n.String() == text
 }
 
 // objectName is a stored format.
@@ -125,7 +157,11 @@ func List(ctx context.Context, b bucket.Bucket) ([]Point, error) {
 			return nil, err
 		}
 		if len(manifests) > 0 {
-			all = append(all, Lineage(manifests))
+			kept := Lineage(manifests)
+			if i, found := search(manifests, kept[len(kept)-1].Outlived()); found {
+				kept = slices.Insert(kept, 0, manifests[i])
+			}
+			all = append(all, kept)
 		}
 	}
 	slices.SortStableFunc(all, func(a, b []Point) int { return cmp.Compare(a[len(a)-1].Time.UnixMilli(), b[len(b)-1].Time.UnixMilli()) })

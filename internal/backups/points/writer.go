@@ -24,9 +24,11 @@ const (
 )
 
 // Writer writes the objects of one attempt, and holds one of them in memory. It can't be used after an
-// error, so give it a bucket that tries again.
+// error of Bucket, so give it one that tries again.
 type Writer struct {
-	Bucket        bucket.Bucket
+	Bucket bucket.Bucket
+	// LogBucket, if it is set, takes the objects of topics. After its errors, only the extents that were buffered are lost.
+	LogBucket     bucket.Bucket
 	Series        string
 	Ticket, Token uint64
 	Recipients    packing.Recipients
@@ -86,7 +88,7 @@ func (w *Writer) AddOfTopic(ctx context.Context, topicID string, packed []byte, 
 
 func (w *Writer) addFor(ctx context.Context, next owner, packed []byte, plainBytes int64) (e Extent, err error) {
 	if next != w.owner {
-		if err := w.flush(ctx); err != nil {
+		if err := w.Flush(ctx); err != nil {
 			return Extent{}, err
 		}
 		w.owner = next
@@ -97,17 +99,26 @@ func (w *Writer) addFor(ctx context.Context, next owner, packed []byte, plainByt
 	}
 	w.object = append(w.object, packed...)
 	if len(w.object) >= objectBytes {
-		err = w.flush(ctx)
+		err = w.Flush(ctx)
 	}
 	return e, err
 }
 
-func (w *Writer) flush(ctx context.Context) error {
+// IsBuffered reports whether the object of an extent has yet to be written.
+func (w *Writer) IsBuffered(e Extent) bool {
+	return e.Object == objectName(w.Ticket, w.Token, w.written)
+}
+
+// Flush writes the extents that are buffered.
+func (w *Writer) Flush(ctx context.Context) error {
 	if len(w.object) == 0 {
 		return nil
 	}
 	data, name := w.object, objectName(w.Ticket, w.Token, w.written)
 	w.object, w.written = nil, w.written+1 // a request that has timed out may still read the data
+	if w.owner.only == onlyTopic && w.LogBucket != nil {
+		return w.LogBucket.Put(ctx, w.Series+dataFolder+name, data)
+	}
 	return w.Bucket.Put(ctx, w.Series+dataFolder+name, data)
 }
 
@@ -121,7 +132,7 @@ func (w *Writer) Close(ctx context.Context, name Name, m *Manifest) error {
 	if err != nil {
 		return err
 	}
-	if err := w.flush(ctx); err != nil {
+	if err := w.Flush(ctx); err != nil {
 		return err
 	}
 	return w.Bucket.Put(ctx, Point{Series: w.Series, Name: name}.path(), data)

@@ -27,7 +27,7 @@ const sweepsPerKeep = 64
 //
 //  1. It takes the next ticket, and finds the point to follow.
 //  2. It uploads snapshots for the groups that need one, makes a cut, and uploads the logs up to it (chains.go).
-//     Then it adds the logs of topics (topics_point.go).
+//     Then it adds the logs of topics (topics_point.go), as far as the destination has room (room.go).
 //  3. It writes the manifest.
 //  4. If no other attempt has begun, it notes the point. Every later attempt will follow it, so it may sweep.
 type attempt struct {
@@ -43,6 +43,15 @@ type attempt struct {
 	// These are for the compacted logs of a cluster that uses transactions (compaction.go).
 	early          earlyLogs
 	needsSecondCut bool
+
+	// These are for a destination that is full (room.go). complete is the ticket of the last point without short logs, and
+	// manifestBytes the size of the previous manifest.
+	reserve              points.Reserve
+	isFull, isReserveLow bool
+	complete             uint64
+	manifestBytes        int64
+	// hasPurged means that the point needs no object with trimmed events.
+	hasPurged bool
 }
 
 func (a *attempt) run(ctx context.Context) {
@@ -146,6 +155,8 @@ func (a *attempt) findPrevious(ctx context.Context) error {
 	a.previous, a.chains, a.renewed = noted, map[string]*points.Chain{}, map[string]bool{}
 	a.logs = nil
 	a.writer = points.Writer{Bucket: insistent{a.Bucket, a}, Series: a.note.Series, Ticket: a.note.Ticket, Token: a.token, Recipients: a.Recipients}
+	a.writer.LogBucket = logBucket{a.destination(marginsBesideLogs), a}
+	a.reserve = points.Reserve{Bucket: a.destination(marginsBesideState), Series: a.note.Series, Ticket: a.note.Ticket, Token: a.token}
 	switch {
 	case len(found) > 0:
 		return a.continueFrom(ctx, found[len(found)-1])
@@ -163,7 +174,12 @@ func cannotContinue(err error) bool {
 // continueFrom takes over the chains of a point, unless there is a reason to begin new ones.
 func (a *attempt) continueFrom(ctx context.Context, last points.Point) error {
 	a.previous = last.Name
+	a.manifestBytes = last.Size
+	a.complete = last.Complete
 	before, err := points.Open(ctx, a.Bucket, last)
+	if err == nil && !hasShortLogs(before.Logs) {
+		a.complete = last.Ticket
+	}
 	switch {
 	case cannotContinue(err):
 		return a.noteLoss(ctx, oneLine(err))
@@ -238,7 +254,7 @@ type insistent struct {
 }
 
 func (b insistent) Put(ctx context.Context, name string, data []byte) error {
-	if err := b.attempt.insist(ctx, func() error { return b.Bucket.Put(ctx, name, data) }); err != nil {
+	if err := b.attempt.insist(ctx, func() error { return b.attempt.putState(ctx, name, data) }); err != nil {
 		return errors.Join(errSuperseded, err)
 	}
 	b.attempt.scheduler.meters.uploaded.Add(uint64(len(data)))
@@ -248,7 +264,8 @@ func (b insistent) Put(ctx context.Context, name string, data []byte) error {
 // sweepIsDue reports whether points expire with a new one, and their objects are deleted after it.
 func (a *attempt) sweepIsDue(next points.Name) bool {
 	period := max(a.keep()/sweepsPerKeep, 1)
-	return a.note.Unswept || next.Elapsed/period != a.previous.Elapsed/period
+	givesUp := next.Skips || next.Outlived() != a.note.Logs.Outlived
+	return a.note.Unswept || givesUp || next.Elapsed/period != a.previous.Elapsed/period
 }
 
 func (a *attempt) nameOf(ctx context.Context, cut *view) (points.Name, error) {
@@ -256,6 +273,7 @@ func (a *attempt) nameOf(ctx context.Context, cut *view) (points.Name, error) {
 		Ticket: a.note.Ticket, Previous: a.previous.Ticket, Oldest: a.previous.Oldest, Elapsed: cut.elapsed,
 		Time: cut.time.UTC().Truncate(time.Millisecond), Token: a.token,
 	}
+	a.markShort(&name)
 	if !a.sweepIsDue(name) {
 		return name, nil
 	}
@@ -287,6 +305,10 @@ func (a *attempt) commit(ctx context.Context, name points.Name, cut *view) error
 		n.Point, n.Claims, n.Unswept = name.String(), nil, sweeps
 		n.Logs.Topics, n.Logs.Short = topics, short
 		n.Logs.Upload = client.BackupUpload{}
+		n.Logs.onPoint(name, a.isFull)
+		if a.hasPurged {
+			n.Logs.Purged = name.Elapsed
+		}
 		n.Waived = n.Waived && n.Renew >= n.Ticket // it is meant for the next attempt
 	}), func() {
 		s := a.scheduler
@@ -317,6 +339,9 @@ func (a *attempt) sweep(ctx context.Context, name points.Name, m *points.Manifes
 	// After a failure the note stays unswept, so the next attempt sweeps again.
 	_ = a.update(ctx, func(n *note) {
 		n.Unswept, n.Error = err != nil, text
+		if err == nil {
+			n.Logs.Outlived = name.Outlived()
+		}
 		n.Checks.Wanted = n.Checks.Wanted || len(doubtful.Since(n.Losses.Since).Without(n.Losses.Broken...)) > 0
 	})
 }

@@ -40,6 +40,8 @@ type cluster struct {
 	self   *node
 	own    *group   // the node's own group, which is the first of groups
 	groups []*group // in the order of the backup
+	// level is the lowest feature level of the registered nodes. Only restore points know it.
+	level uint32
 
 	// The workers share the rest, also with the actor that has started the task.
 

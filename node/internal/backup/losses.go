@@ -56,6 +56,7 @@ func (l *losses) unaccepted() points.Spans { return l.Broken.Without(l.Accepted.
 // moveOn forgets what is known of a destination or a folder that the latest attempt has left.
 func (n *note) moveOn() {
 	n.Losses, n.Checks = losses{Since: n.Ticket}, checks{Round: n.Checks.Round + 1, Wanted: true}
+	n.Logs.FullSince = 0
 }
 
 // hasPointHere reports whether the present destination should have the newest point.

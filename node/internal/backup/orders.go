@@ -20,6 +20,10 @@ type Renew struct {
 // Local message.
 type AcceptLosses struct{}
 
+// Expire gives up the last point with complete logs, if that has outlived the time for which points are kept. The next point
+// deletes it. The answer is a [Noted]. Local message.
+type Expire struct{}
+
 // Noted says whether an order is stored in the metadata.
 type Noted struct{ Err error }
 
@@ -33,6 +37,8 @@ func (r *Renew) addTo(n *note) {
 
 func (*AcceptLosses) addTo(n *note) { n.Losses.Accepted = n.Losses.Broken }
 
+func (*Expire) addTo(n *note) { n.Logs.Released = n.Logs.Outlived }
+
 func (s *service) noteOrder(ctx actor.Context, o order) {
 	noSchedule := &client.Error{Code: client.CodeRefused, Message: "the cluster takes no backups on a schedule: give its nodes the setting backup.to"}
 	if !s.cfg.HoldsMetadata {
@@ -44,6 +50,9 @@ func (s *service) noteOrder(ctx actor.Context, o order) {
 		_, err := c.changeNote(ctx, func(n *note) error {
 			if n.Ticket == 0 && c.cfg.Schedule == nil {
 				return noSchedule
+			}
+			if _, expires := o.(*Expire); expires && n.Logs.Outlived == 0 {
+				return &client.Error{Code: client.CodeRefused, Message: "no restore point has outlived backup.keep"}
 			}
 			o.addTo(n)
 			return nil

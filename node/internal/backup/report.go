@@ -60,6 +60,7 @@ func (s *scheduler) status() *client.BackupStatus {
 	status := &client.BackupStatus{
 		To: s.To, EveryMs: s.every().Milliseconds(), Point: s.newest.Ticket, Overdue: s.isOverdue(), Error: s.lastError(),
 		Encrypted: s.note.Encrypted, Broken: s.note.Losses.Broken.String(), Upload: s.note.Logs.Upload,
+		Outlived: s.note.Logs.Outlived,
 	}
 	if s.newest.Ticket != 0 {
 		status.Time, status.AgeMs = s.newest.Time, s.age().Milliseconds()

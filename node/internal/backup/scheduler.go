@@ -199,6 +199,9 @@ func (s *scheduler) dueAt() time.Duration {
 	if n := &s.note; max(n.brokenThrough(), n.Logs.brokenThrough()) >= s.newest.Ticket || n.Policy.Target != s.duty.policy.Target { // also if there is no point
 		return s.attemptFrom
 	}
+	if released := s.note.Logs.Released; released != 0 && released == s.newest.Complete {
+		return s.attemptFrom
+	}
 	return max(s.madeAt+s.every(), s.attemptFrom)
 }
 

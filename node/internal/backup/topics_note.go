@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/backups/points"
@@ -32,6 +33,13 @@ type logsNote struct {
 	Renew uint64 `json:"renew,omitempty"`
 	// Lost has the lost objects of logs, each with the highest ticket of a point that may need it.
 	Lost map[string]uint64 `json:"lost,omitempty"`
+	// FullSince is the first of the points that are short because the destination is full, or 0 if the newest isn't.
+	FullSince uint64 `json:"full_since,omitempty"`
+	// Outlived is the point that is kept only because it is the last complete one. Released is one that an operator has given up.
+	Outlived uint64 `json:"outlived,omitempty"`
+	Released uint64 `json:"released,omitempty"`
+	// Purged is the elapsed time of the last point that has replaced all objects with trimmed events.
+	Purged time.Duration `json:"purged,omitempty"`
 }
 
 // addLost records objects that the point newest needs, while the attempt with the ticket latest may continue it.
@@ -65,7 +73,7 @@ func summarize(logs []*points.Log) (topics []client.BackupTopic, short string) {
 		if i == 0 || l.Topic != logs[i-1].Topic {
 			topics = append(topics, client.BackupTopic{Topic: l.Topic})
 		}
-		one := client.BackupTopic{Logs: 1, Events: l.End.Offset - l.Start.Offset, Bytes: l.Bytes, Missing: l.Missing}
+		one := client.BackupTopic{Logs: 1, Events: l.End.Offset - l.FirstOffset(), Bytes: l.Bytes, Missing: l.Missing}
 		if l.Short != "" && !l.IsDeleted {
 			one.Short = 1
 			short = cmp.Or(short, fmt.Sprintf("%v, which ends at offset %d: %s", l.Key, l.End.Offset, l.Short))
@@ -100,6 +108,13 @@ func shortfallOf(n *logsNote) actors.Problem {
 	if all.Short > 0 {
 		p.Message = fmt.Sprintf("the newest restore point lacks the end of %d of its %s, such as %s", all.Short, plural.Of(all.Logs, "log"), n.Short)
 		p.NextStep = `wait while "rivven-node status" shows fewer missing events with each point; otherwise do what the reason says, or back up fewer topics`
+	}
+	if all.Short > 0 && n.FullSince != 0 {
+		p.NextStep = "give the destination more room, or set log.backup=false on topics, or shorten backup.keep"
+	}
+	if all.Short > 0 && n.Outlived != 0 {
+		p.Message += fmt.Sprintf("; point %d has outlived backup.keep, because it is the last with complete logs", n.Outlived)
+		p.NextStep += `; "rivven-node backup expire" deletes that point`
 	}
 	return p
 }

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"encoding/json"
 	"time"
 
@@ -42,6 +43,8 @@ type Progress struct {
 	Break uint64
 	// OlderExpire is when the points before the newest will have been deleted, if the schedule keeps running.
 	OlderExpire time.Time
+	// Complete is the last point with complete logs while the newest has short ones, and 0 otherwise. It doesn't expire.
+	Complete uint64
 }
 
 // ProgressOf decodes the value of [ProgressKey].
@@ -54,5 +57,6 @@ func ProgressOf(value []byte, clusterID string) Progress {
 	return Progress{
 		Attempt: n.Ticket, Point: newest.Ticket, Break: n.brokenThrough(),
 		OlderExpire: newest.Time.Add(keep + keep/sweepsPerKeep + 2*n.Policy.Every),
+		Complete:    cmp.Or(n.Logs.Outlived, newest.Complete),
 	}
 }

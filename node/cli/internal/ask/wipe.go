@@ -104,6 +104,10 @@ func describeWipe(b *bytes.Buffer, status *client.WipeStatus) {
 	default:
 		fmt.Fprintf(b, "Restore points up to %d may contain the data. The last expires at about %s.\n", status.LastPoint, status.LastPointExpires.Format(time.RFC3339))
 	}
+	if status.KeptPoint != 0 {
+		fmt.Fprintf(b, "Point %d stays for longer while it is the last with complete logs. "+
+			"Once it has outlived backup.keep, \"rivven-node backup expire\" deletes it.\n", status.KeptPoint)
+	}
 	switch {
 	case status.Running:
 		fmt.Fprintf(b, "Wipe %d is under way:\n", status.Begun)

@@ -31,7 +31,7 @@ import (
 func (a program) backup() *cobra.Command {
 	return command.Group("backup", "Save the cluster's state, look into a backup, make a new cluster of one",
 		a.backupSave(), a.backupInspect(), a.backupList(), a.backupVerify(), a.backupRestore(), a.backupExtract(), a.backupKeygen(),
-		a.backupRenew(), a.backupAccept())
+		a.backupRenew(), a.backupAccept(), a.backupExpire())
 }
 
 func (a program) backupSave() *cobra.Command {

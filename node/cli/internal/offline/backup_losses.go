@@ -18,6 +18,7 @@ import (
 type listedPoint struct {
 	pointID
 	Broken bool   `json:"broken"`
+	Short  bool   `json:"short,omitempty"`  // it lacks the end of some logs
 	Reason string `json:"reason,omitempty"` // only with --check
 }
 
@@ -47,6 +48,9 @@ It then fails if any point is broken.`,
 			listed, err := judge(c.Context(), b, all)
 			if err != nil {
 				return err
+			}
+			for i := range listed {
+				listed[i].Short = all[i].IsShort
 			}
 			err = a.Print(map[string][]listedPoint{"points": listed}, func(b *bytes.Buffer) { a.pointsTable(b, listed) })
 			if err == nil && check && slices.ContainsFunc(listed, func(p listedPoint) bool { return p.Broken }) {
@@ -101,6 +105,9 @@ func (a program) pointsTable(b *bytes.Buffer, listed []listedPoint) {
 	t := command.Table{Header: []string{"CLUSTER", "POINT", "TIME", "PROBLEM"}}
 	for _, p := range listed {
 		var problem command.Cell
+		if p.Short {
+			problem = command.Cell{Text: "short logs", Color: command.Yellow}
+		}
 		if p.Broken {
 			problem = command.Cell{Text: "broken", Color: command.Red}
 		}

@@ -134,6 +134,10 @@ func (s backupHandlers) acceptLosses(_ http.ResponseWriter, r *http.Request) (no
 	return s.order(r, &backup.AcceptLosses{})
 }
 
+func (s backupHandlers) expire(_ http.ResponseWriter, r *http.Request) (none, error) {
+	return s.order(r, &backup.Expire{})
+}
+
 func (s backupHandlers) order(r *http.Request, order any) (none, error) {
 	if s.cfg.Self.ClusterID() == "" {
 		return nil, &client.Error{Code: client.CodeUnavailable, Message: "this node has no state yet"}

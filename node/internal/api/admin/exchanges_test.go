@@ -282,6 +282,8 @@ var exchanges = []exchange{
 	{operation: "GET /v1/backup/keys", fault: mute, want: 504, code: client.CodeTimeout},
 	{operation: "POST /v1/backup/accept", want: 409, code: client.CodeRefused},
 	{operation: "POST /v1/backup/accept", fault: mute, want: 504, code: client.CodeTimeout},
+	{operation: "POST /v1/backup/expire", want: 409, code: client.CodeRefused},
+	{operation: "POST /v1/backup/expire", fault: mute, want: 504, code: client.CodeTimeout},
 	{operation: "GET /v1/backup", fault: snapshotted, want: 200},
 	{operation: "GET /v1/backup", path: "/v1/backup?partial=perhaps", want: 400, code: client.CodeInvalid},
 	{operation: "GET /v1/backup", fault: halted, want: 503, code: client.CodeHalted},
@@ -365,9 +367,10 @@ func TestServerMatchesOpenAPI(t *testing.T) {
 	judge("PATCH /v1/kinds/{name}", w.url, request{method: "PATCH", path: "/v1/kinds/cart", body: `{"replication_factor":99}`}, 400, client.CodeInvalid)
 	judge("POST /v1/splits/{name}", w.url, request{method: "POST", path: "/v1/splits/cart", body: `{"to":64}`}, 200, "")
 	judge("PUT /v1/certificate", w.url, request{method: "PUT", path: "/v1/certificate", body: w.signedCertificate(t)}, 200, "")
-	w.setUp(t, &metadata.SetConfig{Key: "cluster$backup/schedule", Value: fmt.Appendf(nil, `{"cluster":%q,"series":"s","ticket":1}`, w.cfg.Self.ClusterID())})
+	w.setUp(t, &metadata.SetConfig{Key: "cluster$backup/schedule", Value: fmt.Appendf(nil, `{"cluster":%q,"series":"s","ticket":1,"logs":{"outlived":1}}`, w.cfg.Self.ClusterID())})
 	judge("POST /v1/backup/renew", w.url, request{method: "POST", path: "/v1/backup/renew"}, 204, "")
 	judge("POST /v1/backup/accept", w.url, request{method: "POST", path: "/v1/backup/accept"}, 204, "")
+	judge("POST /v1/backup/expire", w.url, request{method: "POST", path: "/v1/backup/expire"}, 204, "")
 	draining := newWorld(t)
 	for _, id := range []uint64{1, 2} {
 		draining.setUp(t, &metadata.UpdateNode{NodeId: id, Generation: 1, Drain: new(true)})

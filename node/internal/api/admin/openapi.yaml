@@ -134,6 +134,18 @@ paths:
         '409': {$ref: '#/components/responses/Error'}
         '503': {$ref: '#/components/responses/Error'}
         '504': {$ref: '#/components/responses/Error'}
+  /v1/backup/expire:
+    post:
+      operationId: expireBackup
+      summary: Delete the last restore point with complete logs, which has outlived backup.keep.
+      responses:
+        '204': {description: 'The cluster has noted the request, and deletes the point after it has written the next.'}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '409': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+        '504': {$ref: '#/components/responses/Error'}
   /v1/backup/keys:
     get:
       operationId: getBackupKeys
@@ -5549,7 +5561,7 @@ components:
         removed: {type: integer, minimum: 0, description: Events.}
       type: object
       required: [partition, start, removed]
-      description: LogTrimmed is the result of a trim. The events of one append go together, so a few more may stay than you asked for.
+      description: LogTrimmed is the result of a trim. An own storage removes only whole appends, so more events may stay there.
     Logs:
       properties:
         topics:
@@ -6498,6 +6510,7 @@ components:
             encrypted: {type: boolean, description: '`encrypted` says that the cluster encrypts its points.'}
             checked: {type: string, format: date-time, description: '`checked` is when the cluster last finished reading all that the kept points need.'}
             broken: {type: string, description: '`broken` names the kept points that can''t be restored, such as "3 to 7, 12".'}
+            outlived: {type: integer, minimum: 0, description: '`outlived` is a point that is kept for longer than backup.keep, because all later ones have short logs.'}
             logs: {$ref: '#/components/schemas/BackupLogs', description: '`logs` is absent unless the newest point contains logs.'}
             upload: {$ref: '#/components/schemas/BackupUpload', description: '`upload` is zero unless the next point has been uploading logs for some seconds.'}
           type: object
@@ -6980,6 +6993,7 @@ components:
         awaits_point: {type: boolean, description: '`awaits_point` says that all nodes have wiped their files, and only a new restore point is missing.'}
         last_point: {type: integer, minimum: 0, description: '`last_point` is the last restore point that may contain what the finished wipe has removed, or 0.'}
         last_point_expires: {type: string, format: date-time, description: '`last_point_expires` is about when that point will be deleted, if the cluster keeps running and writing points. It is missing if the cluster no longer takes backups.'}
+        kept_point: {type: integer, minimum: 0, description: '`kept_point` is one of those points that doesn''t expire, because it is the last one with complete logs, or 0.'}
       type: object
       required: [begun, finished, running]
       description: WipeStatus says whether erased data may still be in the files of the cluster.

@@ -90,6 +90,7 @@ func (s *Server) routeTable() []route {
 		answers(api.GetBackupKeys(), backup.getKeys),
 		answers(api.RenewBackup(), backup.renew),
 		answers(api.AcceptBackupLosses(), backup.acceptLosses),
+		answers(api.ExpireBackup(), backup.expire),
 		answers(api.GetWipe(), wipeHandlers{p}.getWipe),
 		answers(api.BeginWipe(), wipeHandlers{p}.beginWipe),
 		answers(api.ListGroups(), raft.getRaft),
