@@ -21,7 +21,7 @@ func (r call) classifyError(res *http.Response, answer []byte, out any) *Error {
 		if out == nil {
 			return nil
 		}
-		if err := json.Unmarshal(answer, out); err != nil {
+		if err := decodeAnswer(res, answer, out); err != nil {
 			return lost(r, true, res.StatusCode, fmt.Errorf("%s: the answer is none of this API: %w", res.Request.URL, err))
 		}
 		return nil
@@ -43,6 +43,13 @@ func (r call) classifyError(res *http.Response, answer []byte, out any) *Error {
 		failure.Code = CodeUnknownOutcome
 	}
 	return failure
+}
+
+func decodeAnswer(res *http.Response, answer []byte, out any) error {
+	if page, ok := out.(*RecordPage); ok && res.Header.Get("Content-Type") == binaryRecords {
+		return page.UnmarshalBinary(answer)
+	}
+	return json.Unmarshal(answer, out)
 }
 
 // believes reports whether the code in the body of an answer counts as a node's. Proxies write JSON with codes, too.

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"net/http"
 	"time"
 )
 
@@ -10,6 +11,7 @@ import (
 func (c *Client) ReadRecords(ctx context.Context, topic string, q RecordQuery) (*RecordPage, error) {
 	r := prepare(Operations.ReadRecords(), &q, nil, topic)
 	r.write = false // it has no effect, so it may go to another node after any failure
+	r.header = http.Header{"Accept": {binaryRecords + ", application/json"}}
 	r.wait = time.Duration(q.WaitMs) * time.Millisecond
 	return r.send(ctx, c)
 }

@@ -17,20 +17,26 @@ type recordPrinter struct {
 	onlyValues bool
 	// leftOut counts the records that onlyValues has no way to mark.
 	leftOut int
+	// values is a buffer.
+	values []byte
 }
 
 func (p *recordPrinter) printAll(records []client.Record) error {
 	if !p.onlyValues {
 		return command.PrintLines(p.Program, records, p.lineOf)
 	}
-	var values []byte
+	values := p.values[:0]
 	for i := range records {
-		if r := &records[i]; r.Tombstone || !isCommitted(r.Transaction) {
+		switch r := &records[i]; {
+		case r.Tombstone || !isCommitted(r.Transaction):
 			p.leftOut++
-		} else {
-			values = append(append(values, r.ValueBytes()...), '\n')
+		case r.Value != nil:
+			values = append(append(values, *r.Value...), '\n')
+		default:
+			values = append(append(values, r.ValueBase64...), '\n')
 		}
 	}
+	p.values = values
 	return p.PrintData(values)
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -205,9 +206,21 @@ func (s recordHandlers) hold(r *http.Request, bytes int) (release func(), _ erro
 	return func() { s.bodies.add(teamOf(r).Name, -counted) }, nil
 }
 
+// encodeRecords gives a page its binary form if the request accepts that.
+func encodeRecords(r *http.Request, answer any) (body []byte, mediaType string, err error) {
+	if page, ok := answer.(*client.RecordPage); ok && strings.Contains(r.Header.Get("Accept"), page.MediaType()) {
+		const overhead = 32 // about what a record adds to its key and value
+		size := min(int(page.ScannedBytes), 2<<20) + overhead*len(page.Records)
+		body, err = page.AppendBinary(make([]byte, 0, size))
+		return body, page.MediaType(), err
+	}
+	body, err = json.Marshal(answer)
+	return body, "application/json", err
+}
+
 // answerWithRecords counts an answer while it is sent. Otherwise each slow client could hold megabytes.
 func (s recordHandlers) answerWithRecords(w http.ResponseWriter, r *http.Request, answer any) error {
-	body, err := json.Marshal(answer)
+	body, mediaType, err := encodeRecords(r, answer)
 	if err != nil {
 		return fmt.Errorf("encoding the answer: %w", err)
 	}
@@ -217,6 +230,7 @@ func (s recordHandlers) answerWithRecords(w http.ResponseWriter, r *http.Request
 	}
 	defer release()
 	setJSONHeaders(w.Header())
+	w.Header().Set("Content-Type", mediaType)
 	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 	w.WriteHeader(http.StatusOK)
 	_, _ = w.Write(body) // the client may have closed the connection

@@ -28,6 +28,7 @@ type memoryLogs struct {
 	start   uint64
 	down    int
 	fetches int
+	fetched int // events
 	onFetch func()
 	// lostFrom is the offset from which epoch 2 has replaced the events of epoch 1, or nil.
 	lostFrom *uint64
@@ -95,6 +96,7 @@ func (m *memoryLogs) Inspect(_ context.Context, _ string, number uint32, from to
 		out.Events = append(out.Events, e)
 		out.Next = e.Next
 	}
+	m.fetched += len(out.Events)
 	if number == 0 {
 		return out, m.runs, nil
 	}
@@ -147,7 +149,7 @@ func readAll(t *testing.T, s *Service, topic Topic, q client.RecordQuery) (all [
 }
 
 func TestPagesHaveEachMatchOnceAndInOrder(t *testing.T) {
-	for seed := range uint64(30) {
+	for seed := range uint64(60) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		logs := drawLogs(random)
 		s := New(logs)
@@ -156,6 +158,9 @@ func TestPagesHaveEachMatchOnceAndInOrder(t *testing.T) {
 		q.From = []client.RecordStart{client.FromNewest, client.FromOldest}[random.IntN(2)]
 		if random.IntN(2) == 0 {
 			q.Search = &client.RecordSearch{Text: "key 3", In: client.InKey}
+		}
+		if seed >= 30 { // a bulk read
+			q = client.RecordQuery{From: client.FromOldest, Limit: minBulkLimit, Whole: seed%2 == 0}
 		}
 		got, _ := readAll(t, s, logs.topic(), q)
 		if q.From == client.FromNewest {

@@ -45,6 +45,8 @@ type scan struct {
 	// passesFaults lets a partition that fails wait at its place, so that a follower goes on with the others.
 	passesFaults bool
 
+	// held is nil unless this is a bulk read.
+	held heldPages
 	// fetchBytes is the size of the next fetch.
 	fetchBytes int
 	// rested is when a search last ended a pause.
@@ -60,6 +62,9 @@ func (s *scan) run(ctx context.Context, work time.Duration) error {
 	s.rested = began
 	s.cursor.span = cmp.Or(s.cursor.span, uint64(s.merge.limit))
 	s.fetchBytes = firstFetchBytes
+	if s.held != nil {
+		s.fetchBytes = s.bulkFetchBytes()
+	}
 	step := s.stepForward
 	if s.cursor.isBackward {
 		step = s.stepBackward
@@ -145,11 +150,19 @@ func (s *scan) pass(p *part, stored time.Time) {
 	p.rank = max(p.rank, s.cursor.rankOf(stored.UnixMilli()))
 }
 
-func (s *scan) growFetches() { s.fetchBytes = min(maxGrowth*s.fetchBytes, storage.MaxBytes) }
+func (s *scan) growFetches() {
+	if s.held == nil {
+		s.fetchBytes = min(maxGrowth*s.fetchBytes, storage.MaxBytes)
+	}
+}
 
 // stepForward reads one page of a partition.
 func (s *scan) stepForward(ctx context.Context, p *part) error {
 	p.waitsFor = noObstacle
+	if rest := s.held.restOf(p); rest != nil {
+		s.takeForward(p, rest)
+		return nil
+	}
 	fetching := ctx
 	if s.passesFaults {
 		var cancel context.CancelFunc
@@ -163,6 +176,9 @@ func (s *scan) stepForward(ctx context.Context, p *part) error {
 		s.cursor.total += at.Offset - lost.Next.Offset
 		s.skipped = append(s.skipped, p.goBack(lost))
 	case err == nil:
+		if s.held != nil {
+			s.held[p.partition] = holdPage(in, at.Offset)
+		}
 		s.takeForward(p, in)
 	case s.passesFaults && ctx.Err() == nil:
 		p.fault = err
@@ -175,9 +191,13 @@ func (s *scan) stepForward(ctx context.Context, p *part) error {
 
 // takeForward moves a part through a page.
 func (s *scan) takeForward(p *part, in *page) {
-	began := p.from
+	began, turn := p.from, s.turnOf(p)
 	for i := range in.Events {
 		e := &in.Events[i]
+		if s.cursor.rankOf(e.Time.UnixMilli()) > turn {
+			s.pass(p, e.Time)
+			return
+		}
 		isMatch := s.look(in, e)
 		if run, found := in.runOf(e); isMatch && s.stopsAtOpen && found && run.IsUndecided() {
 			p.moveTo(topiclog.Cursor{Epoch: e.Next.Epoch, Offset: e.Offset})

@@ -84,6 +84,7 @@ type Service struct {
 	searches, reads *fairshare.Turns
 	followers       fairshare.Counter
 	indexes         keyIndexes
+	kept            keptReads
 	// work is how long one request may scan.
 	work time.Duration
 }
@@ -130,6 +131,9 @@ func (s *Service) Read(ctx, patience context.Context, t Topic, q *client.RecordQ
 	work := &scan{logs: s.logs, topic: t, cursor: c, filter: f, isWhole: q.Whole, stopsAtOpen: q.StopAtOpen}
 	work.passesFaults = follows && len(c.parts) > 1
 	work.merge = newMerge(c, cmp.Or(q.Limit, defaultLimit))
+	if !follows && work.isBulk() {
+		work.held = s.kept.take(q.Cursor)
+	}
 	if err := s.inTurn(ctx, work); err != nil {
 		return nil, err
 	}
@@ -143,6 +147,9 @@ func (s *Service) Read(ctx, patience context.Context, t Topic, q *client.RecordQ
 	}
 	if out.Remaining > 0 || follows {
 		out.Next = c.encode()
+	}
+	if work.held != nil && out.Next != "" {
+		s.kept.keep(out.Next, c, work.held)
 	}
 	return out, nil
 }
