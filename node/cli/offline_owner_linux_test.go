@@ -14,6 +14,9 @@ import (
 )
 
 func TestOfflineCommandsLeaveFilesToTheOwnerOfTheDataDirectory(t *testing.T) {
+	if os.Geteuid() != 0 && os.Getenv("RIVVEN_REQUIRE_PROGRAMS") != "" {
+		t.Fatal("only root can write files of another user")
+	}
 	if os.Geteuid() != 0 {
 		t.Skip("only root can write files of another user")
 	}
@@ -37,6 +40,7 @@ func TestOfflineCommandsLeaveFilesToTheOwnerOfTheDataDirectory(t *testing.T) {
 		"backup restore " + file + " --config " + settings,
 		"recover reset --config " + settings,
 		"tls cert create --id 1 --ca " + filepath.Join(dir, "ca") + " --out " + filepath.Join(data, "tls"),
+		"access create admin --file " + filepath.Join(data, "tokens"),
 	} {
 		expect(line, 0)
 		err := filepath.Walk(data, func(path string, info fs.FileInfo, err error) error {

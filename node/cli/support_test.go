@@ -41,8 +41,9 @@ func TestSupportCommands(t *testing.T) {
 			t.Errorf("exit %d: %s", exit, out)
 		}
 		t.Log(out)
-		if out := p.must("debug", "bundle", bundle, "--server", address+",127.0.0.1:1"); !strings.Contains(out, "state of 1 of 2 nodes") {
-			t.Error(out)
+		out, messages, exit := run(t, "debug", "bundle", bundle, "--server", address+",127.0.0.1:1")
+		if exit != cli.ExitUnavailable || !strings.Contains(out, "state of 1 of 2 nodes") || !strings.Contains(messages, "lacks 1 node:\n127.0.0.1:1") {
+			t.Errorf("exit %d: %s%s", exit, out, messages)
 		}
 	})
 	files := archived(t, bundle)

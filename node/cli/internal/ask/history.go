@@ -43,7 +43,7 @@ A kind keeps them if it has the option ringactor.History, or runs under "dev".
 			})
 		}),
 	}
-	c.Flags().Uint32Var(&limit, "limit", defaultRows, "the most turns to list; 0: all")
+	limitFlag(a.Program, c, &limit, "turns")
 	return c
 }
 

@@ -95,7 +95,7 @@ nil, and '"null"' the string. Put -- before a value that begins with a dash.`,
 	f.StringVar(&q.StartsWith, "starts-with", "", "a prefix of a string")
 	f.BoolVar(&q.Descending, "descending", false, "begin with the last entry")
 	f.BoolVar(&count, "count", false, "print only the number of entries")
-	f.Uint32Var(&limit, "limit", defaultRows, "the most entries to list; 0: all")
+	limitFlag(a.Program, c, &limit, "entries")
 	f.StringVar(&q.After, "after", "", "go on after this cursor")
 	c.MarkFlagsMutuallyExclusive("count", "after")
 	c.MarkFlagsMutuallyExclusive("count", "limit")

@@ -93,7 +93,7 @@ states its function fails. The index is ready once all are changed or deleted.`,
 			})
 		}),
 	}
-	c.Flags().Uint32Var(&limit, "limit", defaultRows, "the most keys to list; 0: all")
+	limitFlag(a.Program, c, &limit, "keys")
 	return c
 }
 

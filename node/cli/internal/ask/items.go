@@ -44,7 +44,7 @@ func (a kindCommands) items(o *command.Connection) *cobra.Command {
 			})
 		}),
 	}
-	c.Flags().Uint32Var(&limit, "limit", defaultRows, "the most items to list; 0: all")
+	limitFlag(a.Program, c, &limit, "items")
 	c.Flags().StringVar(&after, "after", "", "begin after the item with this name")
 	return c
 }

@@ -2,6 +2,7 @@ package ask
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,8 +23,8 @@ func (a consumerCommands) delete(o *command.Connection) *cobra.Command {
 	c := &cobra.Command{
 		Use: "delete [GROUP...]", Short: "Delete groups of Kafka's clients",
 		Long: `Delete consumer groups of Kafka's clients, with their offsets. A group that has
-members is refused, and --owner leaves such groups out. A consumer that returns
-to a deleted group begins where its auto.offset.reset says.`,
+members is refused. --owner deletes the others, then names those and exits with 4.
+A consumer that returns to a deleted group begins where its auto.offset.reset says.`,
 	}
 	owner := c.Flags().String("owner", "", "delete all groups that the token with this `NAME` has\nmade, or this host if there are no tokens")
 	dryRun := c.Flags().Bool("dry-run", false, "only list the groups")
@@ -34,15 +35,18 @@ to a deleted group begins where its auto.offset.reset says.`,
 		return nil
 	}
 	c.RunE = o.Asking(func(ctx context.Context, c *client.Client, names []string) (err error) {
+		var kept []string
 		if *owner != "" {
-			if names, err = idleGroupsOf(ctx, c, *owner); err != nil {
+			if names, kept, err = groupsOf(ctx, c, *owner); err != nil {
 				return err
 			}
 		}
 		result, verb := deletedGroups{Groups: append([]string{}, names...), DryRun: *dryRun}, "would delete"
 		if !*dryRun {
 			verb = "deleted"
-			result.Groups, err = a.deleteGroups(ctx, c, names, *owner != "")
+			var joined []string
+			result.Groups, joined, err = a.deleteGroups(ctx, c, names, *owner != "")
+			err = cmp.Or(err, notDeleted(append(kept, joined...)))
 		}
 		return printPartial(a.Program, result, err, func(b *bytes.Buffer) {
 			for _, name := range result.Groups {
@@ -57,29 +61,42 @@ to a deleted group begins where its auto.offset.reset says.`,
 }
 
 // deleteGroups returns those that it has deleted. With mayHaveChanged, it passes over those that have gained a member or have
-// expired since they were listed, which is likely among thousands.
-func (a consumerCommands) deleteGroups(ctx context.Context, c *client.Client, names []string, mayHaveChanged bool) ([]string, error) {
-	deleted, report := []string{}, a.Progress()
+// expired since they were listed, which is likely among thousands. It returns the former as kept.
+func (a consumerCommands) deleteGroups(ctx context.Context, c *client.Client, names []string, mayHaveChanged bool) (deleted, kept []string, _ error) {
+	deleted = []string{}
+	report := a.Progress()
 	for _, name := range names {
-		err := c.DeleteKafkaGroup(ctx, name)
-		hasChanged := errors.Is(err, client.CodeRefused) || errors.Is(err, client.CodeNotFound)
-		switch {
+		switch err := c.DeleteKafkaGroup(ctx, name); {
 		case err == nil:
 			deleted = append(deleted, name)
 			report("%d of %d groups done", len(deleted), len(names))
-		case !hasChanged || !mayHaveChanged:
-			return deleted, fmt.Errorf("group %q: %w", name, err)
+		case mayHaveChanged && errors.Is(err, client.CodeRefused):
+			kept = append(kept, name)
+		case !mayHaveChanged || !errors.Is(err, client.CodeNotFound):
+			return deleted, kept, fmt.Errorf("group %q: %w", name, err)
 		}
 	}
-	return deleted, nil
+	return deleted, kept, nil
 }
 
-func idleGroupsOf(ctx context.Context, c *client.Client, owner string) (names []string, _ error) {
+// notDeleted returns nil if no group is left.
+func notDeleted(kept []string) error {
+	if len(kept) == 0 {
+		return nil
+	}
+	return &client.Error{Code: client.CodeRefused, Message: "groups with members are left: " + someNames(kept)}
+}
+
+func groupsOf(ctx context.Context, c *client.Client, owner string) (idle, withMembers []string, _ error) {
 	groups, err := kafkaGroups(ctx, c)
 	for _, g := range groups {
-		if g.Owner == owner && g.MemberCount == 0 {
-			names = append(names, g.Name)
+		switch {
+		case g.Owner != owner:
+		case g.MemberCount == 0:
+			idle = append(idle, g.Name)
+		default:
+			withMembers = append(withMembers, g.Name)
 		}
 	}
-	return names, err
+	return idle, withMembers, err
 }

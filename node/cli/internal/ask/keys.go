@@ -67,7 +67,7 @@ ordinary actors, list the keys that are active. That starts no actor.`,
 			})
 		}),
 	}
-	c.Flags().Uint32Var(&limit, "limit", defaultRows, "the most keys to list; 0: all")
+	limitFlag(a.Program, c, &limit, "keys")
 	c.Flags().StringVar(&after, "after", "", "begin after this key")
 	return c
 }

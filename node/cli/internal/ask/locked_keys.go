@@ -49,7 +49,7 @@ If partitions don't answer, it lists the locks of the others and exits with 5.`,
 		}),
 	}
 	c.Flags().BoolVar(&options.InDoubt, "in-doubt", false, "only the transactions that you must decide")
-	c.Flags().Uint32Var(&limit, "limit", defaultRows, "the most keys to list; 0: all")
+	limitFlag(a.Program, c, &limit, "keys")
 	return c
 }
 

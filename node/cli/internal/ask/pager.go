@@ -2,8 +2,23 @@ package ask
 
 import (
 	"cmp"
+	"fmt"
 	"math"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 )
+
+// limitFlag adds --limit to a list. Only a terminal has a default, because a program would take the first rows for all.
+func limitFlag(a *command.Program, c *cobra.Command, limit *uint32, rows string) {
+	c.Flags().Uint32Var(limit, "limit", 0, fmt.Sprintf("the most %s to list; 0: all. Default %d on a\nterminal, and otherwise all", rows, defaultRows))
+	c.PreRun = func(c *cobra.Command, _ []string) {
+		if !c.Flags().Changed("limit") && command.IsTerminal(a.Out) {
+			*limit = defaultRows
+		}
+	}
+}
 
 // pager collects the rows of a list whose next page begins after the last row of the previous one.
 type pager[Row any] struct {

@@ -54,7 +54,7 @@ failed, or has been in the outbox for a minute.`,
 	}
 	filterFlags(c, &options.Filter)
 	c.Flags().BoolVar(&options.Stuck, "stuck", false, "only what is stuck")
-	c.Flags().Uint32Var(&limit, "limit", defaultRows, "the most to list; 0: all")
+	limitFlag(a.Program, c, &limit, "results")
 	return c
 }
 

@@ -70,7 +70,7 @@ all runs whose ids begin with that instead, and lists them by id.`,
 		}),
 	}
 	l.addFlags(c.Flags())
-	c.Flags().Uint32Var(&l.limit, "limit", defaultRows, "the most runs to list; 0: all")
+	limitFlag(a.Program, c, &l.limit, "runs")
 	return c
 }
 

@@ -50,7 +50,7 @@ func (a scheduleCommands) list(o *command.Connection) *cobra.Command {
 			})
 		}),
 	}
-	c.Flags().Uint32Var(&limit, "limit", defaultRows, "the most schedules to list; 0: all")
+	limitFlag(a.Program, c, &limit, "schedules")
 	return c
 }
 

@@ -17,6 +17,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 )
 
 func (a program) log() *cobra.Command {
@@ -100,20 +101,21 @@ status, members, connections, Raft groups, planned moves, metrics, goroutines,
 heap profile, recent events and log lines. It contains no keys, states, errors
 of handlers, private keys or tokens. It does name kinds, nodes and addresses, and
 has the messages that the app has logged: look through it before you publish it.
-Nodes that don't answer are listed in errors.txt.`,
+If some nodes don't answer, the file has the others, and the command exits with 5.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			name := command.First(args)
 			if name == "" {
 				name = "rivven-debug-" + time.Now().UTC().Format("20060102-150405") + ".tar.gz"
 			}
 			var nodes int
+			var lacks error
 			if err := command.CreateFile(name, func(f *os.File) (err error) {
-				nodes, err = writeBundle(cmd.Context(), &o, f)
+				nodes, lacks, err = writeBundle(cmd.Context(), &o, f)
 				return err
 			}); err != nil {
 				return err
 			}
-			return a.Print(map[string]any{"file": name, "nodes": nodes}, func(b *bytes.Buffer) {
+			return printPartial(a.Program, map[string]any{"file": name, "nodes": nodes}, lacks, func(b *bytes.Buffer) {
 				fmt.Fprintf(b, "%s has the state of %d of %d nodes\n", name, nodes, len(o.Servers()))
 			})
 		},
@@ -121,8 +123,9 @@ Nodes that don't answer are listed in errors.txt.`,
 	return o.Group("debug", "Collect what is needed to analyse a problem", bundle)
 }
 
-// writeBundle writes the bundles of all servers into one archive. It fails if none of them answers.
-func writeBundle(ctx context.Context, o *command.Connection, w io.Writer) (nodes int, err error) {
+// writeBundle writes the bundles of all servers into one archive. It fails if none of them answers, and lacks names
+// those that haven't.
+func writeBundle(ctx context.Context, o *command.Connection, w io.Writer) (nodes int, lacks, err error) {
 	packed := gzip.NewWriter(w)
 	archive := tar.NewWriter(packed)
 	var missing []error
@@ -134,14 +137,15 @@ func writeBundle(ctx context.Context, o *command.Connection, w io.Writer) (nodes
 		nodes++
 	}
 	if nodes == 0 {
-		return 0, errors.Join(missing...)
+		return 0, nil, errors.Join(missing...)
 	}
 	if len(missing) > 0 {
 		if err := addFile(archive, "errors.txt", []byte(errors.Join(missing...).Error()+"\n")); err != nil {
-			return 0, err
+			return 0, nil, err
 		}
+		lacks = unavailable("the bundle lacks %s:\n%v", plural.Of(len(missing), "node"), errors.Join(missing...))
 	}
-	return nodes, errors.Join(archive.Close(), packed.Close())
+	return nodes, lacks, errors.Join(archive.Close(), packed.Close())
 }
 
 // maxBundle limits what one node may send.

@@ -35,9 +35,10 @@ at the first record that one of them has in their partition. "-o json" has all
 topics and groups.`,
 	}
 	all := c.Flags().Bool("all", false, "list all transactional ids, in their order")
-	limit := c.Flags().Uint32("limit", defaultRows, "the most ids to list; 0: all")
+	var limit uint32
+	limitFlag(a.Program, c, &limit, "ids")
 	c.RunE = o.Asking(func(ctx context.Context, c *client.Client, _ []string) error {
-		listed, err := listIDs(ctx, c, *all, int(*limit))
+		listed, err := listIDs(ctx, c, *all, int(limit))
 		if err != nil {
 			return err
 		}
