@@ -45,9 +45,8 @@ func (r release) journalArchive() string {
 // TestReleasedJournalsAndTablesStay runs this version on a cluster of a release after a power failure. Events that only the
 // journals contain must be there, a repeat that only a table of writers knows must be recognized, and a former leader must fill
 // a gap up to an election that the other copies only remember.
-//
-// It runs alone. While many clusters start on two cores, its nodes suspect each other, and the repeat can end as unknown.
 func TestReleasedJournalsAndTablesStay(t *testing.T) {
+	t.Parallel()
 	for _, r := range releases {
 		if !r.hasJournal() {
 			continue
@@ -75,6 +74,7 @@ func TestReleasedJournalsAndTablesStay(t *testing.T) {
 			c.must(eachBusyLog(c, func(log appLog) error { return log.has(0, journaledEvents+logBatch) }))
 
 			emptied := appLog{c, logWithWriterTable}
+			emptied.isLedBy(1) // node 3 has never had the batches, so it gets only the stamps of the log's state
 			c.must(emptied.append(tableOnlyOffset, journaledEvents)) // all of them are repeats
 			c.must(emptied.has(journaledEvents, journaledEvents))
 
