@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
 
+	"github.com/hupe1980/rivven-cluster/node/internal/access/localsecret"
 	_ "github.com/hupe1980/rivven-cluster/node/kafka"
 )
 
@@ -25,7 +27,12 @@ func TestKafkasClientsStoreAndFetchRecords(t *testing.T) {
 	if err := n.WaitReady(ctx); err != nil {
 		t.Fatal(err)
 	}
+	secrets, err := localsecret.Open(cfg.DataDir) // only Linux names the user of a connection
+	if err != nil {
+		t.Fatal(err)
+	}
 	connect := func(options ...kgo.Opt) *kgo.Client {
+		options = append(options, kgo.SASL(plain.Auth{User: "any", Pass: secrets.Lasting}.AsMechanism()))
 		client, err := kgo.NewClient(append(options, kgo.SeedBrokers(n.KafkaAddress()), kgo.MetadataMinAge(50*time.Millisecond))...)
 		if err != nil {
 			t.Fatal(err)

@@ -154,6 +154,20 @@ func TestClearedItemsLeaveInBoundedStepsUnderAnyLoad(t *testing.T) {
 	}
 }
 
+func TestANewCollectionSharesNothingWithOneThatIsStillBeingCleared(t *testing.T) {
+	d := fixture.InMemory(t)
+	commit(t, d, "a", appending(5000, 1))
+	commit(t, d, "a", clearing)
+	commit(t, d, "a", appending(3, 1))
+	for i := 0; i < 20 && items.Clearing(d.State().Tx()); i++ {
+		commit(t, d, "b", appending(1, 1))
+		commit(t, d, "b", clearing)
+	}
+	if left := items.Table.Len(d.State().Tx()); left != 3 {
+		t.Errorf("%d items are left, want the 3 new ones", left)
+	}
+}
+
 func TestHandlerThatRecoversFromAFaultCommitsNothing(t *testing.T) {
 	d := fixture.OnDisk(t, fixture.MemoryDir(t))
 	defer d.Store.Close()
