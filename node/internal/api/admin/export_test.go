@@ -1,11 +1,31 @@
 package admin
 
 import (
+	"net"
 	"net/http"
+	"os"
 	"slices"
+	"strconv"
 
+	"github.com/hupe1980/rivven-cluster/node/internal/access/localuser"
 	"github.com/hupe1980/rivven-cluster/node/internal/api/operation"
 )
+
+// HiddenClient is an address whose user no system knows.
+const HiddenClient = "127.0.0.1:1"
+
+// AssumeOwnUser stands in for a system that doesn't name the user of a connection. Only the tests connect.
+func AssumeOwnUser() {
+	if localuser.IsReliable() {
+		return
+	}
+	checkUser = func(local, remote net.Addr) (localuser.User, error) {
+		if remote.String() == HiddenClient {
+			return localuser.Check(local, remote)
+		}
+		return localuser.User{Name: strconv.Itoa(os.Geteuid()), IsTrusted: true}, nil
+	}
+}
 
 // Routes returns "METHOD /path" of all routes except profiles.
 func (s *Server) Routes() []string {

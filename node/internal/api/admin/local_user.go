@@ -13,6 +13,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/internal/access/localuser"
 )
 
+// checkUser is a variable so that this package's tests also run where the system names no user.
+var checkUser = localuser.Check
+
 // localUserKey is the key of a userCheck in the context of a connection.
 type localUserKey struct{}
 
@@ -20,7 +23,7 @@ type userCheck func() (localuser.User, error)
 
 // rememberUser makes all requests on a connection share one question to the operating system. Probes never ask it.
 func rememberUser(ctx context.Context, conn net.Conn) context.Context {
-	check := sync.OnceValues(func() (localuser.User, error) { return localuser.Check(conn.LocalAddr(), conn.RemoteAddr()) })
+	check := sync.OnceValues(func() (localuser.User, error) { return checkUser(conn.LocalAddr(), conn.RemoteAddr()) })
 	return context.WithValue(ctx, localUserKey{}, userCheck(check))
 }
 
@@ -46,5 +49,5 @@ func localUserOf(r *http.Request) (localuser.User, error) {
 	// The app has put [Server.Handler] into a server of its own, or calls it without any connection.
 	local, _ := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
 	remote, _ := netip.ParseAddrPort(r.RemoteAddr) // nobody has the zero address
-	return localuser.Check(local, net.TCPAddrFromAddrPort(remote))
+	return checkUser(local, net.TCPAddrFromAddrPort(remote))
 }

@@ -21,7 +21,7 @@ func TestTheOwnUserIsServedWhereTheSystemHidesIt(t *testing.T) {
 	secrets := must(localsecret.Open(t.TempDir()))(t)
 	w := newWorld(t, func(c *admin.Config) { c.LocalSecrets = secrets })
 	address := strings.TrimPrefix(serve(t, http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
-		r.RemoteAddr = "127.0.0.1:1"
+		r.RemoteAddr = admin.HiddenClient
 		w.server.Handler().ServeHTTP(out, r)
 	})), "http://")
 	ask := func(address, token string) error {

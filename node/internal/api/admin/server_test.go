@@ -29,6 +29,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	admin.AssumeOwnUser()
 	goleak.VerifyTestMain(m,
 		goleak.IgnoreTopFunction("net/http.(*persistConn).readLoop"), goleak.IgnoreTopFunction("net/http.(*persistConn).writeLoop"),
 		goleak.IgnoreTopFunction("internal/poll.runtime_pollWait"),

@@ -147,6 +147,9 @@ func (in *intake) plan(plain []byte, u *records.Unpacker) (p plan, err error) {
 
 // checkDisks leaves the last room of the disks to the users who have lately written least.
 func (in *intake) checkDisks() error {
+	if in.user == "" {
+		return nil
+	}
 	state, key := &in.Brokers.Current().State, in.append.key
 	inSync := state.Partition(key.Topic, key.Partition).GetIsr()
 	return in.Tokens.CheckDisks(in.user, inSync, int(state.Topic(key.Topic).GetMinIsr()))
