@@ -4,6 +4,7 @@ package cli_test
 
 import (
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -74,4 +75,33 @@ func TestBackupIsIncompleteWhileItCannotCopyATopic(t *testing.T) {
 			o.sees("status -o json", 0, `"topic_health"`)
 		})
 	}
+}
+
+func TestExpireDeletesThePointThatHasOutlivedItsTime(t *testing.T) {
+	p, points := &program{t, t.TempDir()}, t.TempDir()
+	p.must("tls", "ca", "create", "--out", filepath.Join(p.dir, "ca"))
+	config, _ := p.config("node")
+	t.Setenv("RIVVEN_BACKUP_TO", points)
+	t.Setenv("RIVVEN_BACKUP_EVERY", "1s")
+	t.Setenv("RIVVEN_BACKUP_KEEP", "2s")
+	o := &operator{t: t, kind: (&topictest.App{}).Kind("own")}
+	o.start("run", "--config", config)
+	o.sees("wait", 0, "")
+	o.sees("status -o json", 0, `"checked"`) // a check follows the first point
+	o.sees("backup expire", cli.ExitConflict, "no restore point has outlived")
+
+	o.sees("topics create own --partitions 1 --replication-factor 1", 0, "") // no point can copy it
+	o.sees("status", client.CauseBackupShort.ExitCode(), "has outlived backup.keep")
+	hasCompletePoint := func() bool {
+		manifests, _ := filepath.Glob(filepath.Join(points, "*", "points", "*"))
+		return slices.ContainsFunc(manifests, func(path string) bool { return !strings.Contains(filepath.Base(path), "-short") })
+	}
+	if !hasCompletePoint() {
+		t.Fatal("the last complete point is gone")
+	}
+	o.sees("backup expire", 0, "is deleted")
+	if hasCompletePoint() {
+		t.Error("the point is still there")
+	}
+	o.sees("backup expire", cli.ExitConflict, "no restore point has outlived")
 }
