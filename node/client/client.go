@@ -263,7 +263,7 @@ func (n *nodes) exchange(ctx context.Context, through *pool, base *url.URL, r ca
 		return connected, lost(r, connected, 0, err)
 	}
 	defer func() { _ = res.Body.Close() }() // read to its end or given up
-	answer, err := readAnswer(res.Body)
+	answer, err := readAnswer(res)
 	if err != nil {
 		return true, lost(r, true, res.StatusCode, fmt.Errorf("%s %s: reading the answer: %w", r.method, req.URL, err))
 	}
@@ -308,8 +308,13 @@ func (n *nodes) newRequest(ctx context.Context, base *url.URL, r call, body []by
 	return req, nil
 }
 
-func readAnswer(r io.Reader) ([]byte, error) {
-	answer, err := io.ReadAll(io.LimitReader(r, maxAnswerBytes+1))
+func readAnswer(res *http.Response) ([]byte, error) {
+	if size := res.ContentLength; size > 0 && size <= maxAnswerBytes {
+		answer := make([]byte, size) // a growing buffer would copy each page of a long read
+		n, err := io.ReadFull(res.Body, answer)
+		return answer[:n], err
+	}
+	answer, err := io.ReadAll(io.LimitReader(res.Body, maxAnswerBytes+1))
 	if err == nil && len(answer) > maxAnswerBytes {
 		err = fmt.Errorf("it has more than %d bytes", maxAnswerBytes)
 	}

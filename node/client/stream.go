@@ -168,7 +168,7 @@ func (n *nodes) open(ctx context.Context, through *http.Client, node int, r call
 	if res.StatusCode == http.StatusOK {
 		return res, nil
 	}
-	answer, err := readAnswer(res.Body)
+	answer, err := readAnswer(res)
 	if err = errors.Join(err, res.Body.Close()); err != nil {
 		return nil, lost(r, true, res.StatusCode, err)
 	}

@@ -91,7 +91,7 @@ func (w *writes) post(ctx context.Context, q *writeRequest) *Error {
 	var answer []byte
 	if res.StatusCode/100 == 2 {
 		err = q.readResults(io.LimitReader(res.Body, maxAnswerBytes))
-	} else if answer, err = readAnswer(res.Body); err == nil {
+	} else if answer, err = readAnswer(res); err == nil {
 		return r.classifyError(res, answer, nil)
 	}
 	if err != nil {
