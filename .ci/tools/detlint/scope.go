@@ -48,6 +48,8 @@ var exempt = []string{
 	"node/coord/context.go",                      // a context has a channel; it waits for none
 	// It walks a message with protobuf's Range. The order only decides which of several new fields an error names.
 	"raftactor/applier/fields.go",
+	// It sorts what it collects from the registry, and its answers about a command don't depend on the order of the fields.
+	"raftactor/internal/vocabulary/vocabulary.go",
 	// Only the goroutines of servers wait for turns.
 	"internal/pacing/fairshare/turns.go",
 	// They schedule the goroutines of tasks.
