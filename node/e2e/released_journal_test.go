@@ -74,7 +74,8 @@ func TestReleasedJournalsAndTablesStay(t *testing.T) {
 			c.must(eachBusyLog(c, func(log appLog) error { return log.has(0, journaledEvents+logBatch) }))
 
 			emptied := appLog{c, logWithWriterTable}
-			emptied.isLedBy(1) // node 3 has never had the batches, so it gets only the stamps of the log's state
+			// Node 3 has never had the batches, so it gets only the stamps of the log's state.
+			emptied.isLedBy(1)
 			c.must(emptied.append(tableOnlyOffset, journaledEvents)) // all of them are repeats
 			c.must(emptied.has(journaledEvents, journaledEvents))
 
