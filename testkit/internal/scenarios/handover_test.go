@@ -252,7 +252,11 @@ func TestScenarioHandoverLeavesABlockedActorBehind(t *testing.T) {
 		m.tell(from, "a", 100)
 		w.RunFor(time.Second)
 		owner.Leave(time.Minute)
-		m.requireAll(5 * time.Second)
+		w.RunUntil(func() bool { return len(m.letters) > 0 }, 5*time.Second)
+		isReported := len(m.letters) == 1 && errors.Is(m.letters[0].Err, ringactor.ErrUnknownOutcome)
+		w.Require("the message that blocks is reported", isReported, "%v", m.letters)
+		m.letters = nil
+		m.requireAll(3 * time.Second)
 		w.Require("the node stops", w.RunUntil(func() bool { return !owner.Up() }, 3*time.Second), "it still runs")
 	})
 }
