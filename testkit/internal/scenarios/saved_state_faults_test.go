@@ -91,13 +91,15 @@ func TestScenarioRecipeUnderDefaultFaults(t *testing.T) {
 }
 
 func TestScenarioDefaultFaultsFindBugsInTheRecipe(t *testing.T) {
-	const defaultSeeds = 3
-	for bug, s := range map[string]testkit.Scenario{
-		"no fence": gatewayScenario(gateways, unfencedDevices()),
-		"no save":  gatewayScenario(hastyGateways(), devices.Kind),
+	for bug, c := range map[string]struct {
+		scenario testkit.Scenario
+		seeds    int
+	}{
+		"no fence": {gatewayScenario(gateways, unfencedDevices()), 20}, // about one seed of four shows it
+		"no save":  {gatewayScenario(hastyGateways(), devices.Kind), 3},
 	} {
 		t.Run(bug, func(t *testing.T) {
-			if err := testkit.Find(s, defaultSeeds); !strings.Contains(fmt.Sprint(err), "pulses are lost") {
+			if err := testkit.Find(c.scenario, c.seeds); !strings.Contains(fmt.Sprint(err), "pulses are lost") {
 				t.Errorf("the kit finds %v", err)
 			}
 		})
