@@ -13,6 +13,17 @@ type HeldBack map[uint64][]string
 // SetHeldBack takes ownership of its argument.
 func (t *Tokens) SetHeldBack(h HeldBack) { t.heldBack.Store(&h) }
 
+// HeldBack is empty unless a disk runs short. The caller must not change it. t may be nil.
+func (t *Tokens) HeldBack() HeldBack {
+	if t == nil {
+		return nil
+	}
+	if h := t.heldBack.Load(); h != nil {
+		return *h
+	}
+	return nil
+}
+
 // ErrHeldBack names no node and no other user, so any client may see it.
 var ErrHeldBack error = &partition.Error{
 	Code:   partition.CodeBusy,
@@ -24,16 +35,10 @@ var ErrHeldBack error = &partition.Error{
 // CheckDisks returns [ErrHeldBack] if too few of a partition's in-sync replicas want a user's records. One short disk
 // stops nobody while the minimum remains, just as one full disk doesn't. t may be nil.
 func (t *Tokens) CheckDisks(user string, inSync []uint64, minimum int) error {
-	if t == nil {
-		return nil
-	}
-	heldBack := t.heldBack.Load()
-	if heldBack == nil {
-		return nil
-	}
+	heldBack := t.HeldBack()
 	short := 0
 	for _, node := range inSync {
-		if slices.Contains((*heldBack)[node], user) {
+		if slices.Contains(heldBack[node], user) {
 			short++
 		}
 	}

@@ -147,7 +147,7 @@ func (in *intake) plan(plain []byte, u *records.Unpacker) (p plan, err error) {
 
 // checkDisks leaves the last room of the disks to the users who have lately written least.
 func (in *intake) checkDisks() error {
-	if in.user == "" {
+	if len(in.Tokens.HeldBack()) == 0 { // the usual batch needs no look at the metadata
 		return nil
 	}
 	state, key := &in.Brokers.Current().State, in.append.key
