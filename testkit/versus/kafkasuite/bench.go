@@ -68,11 +68,6 @@ func (b *bench) measure(ctx context.Context, r runner.Round, wanted setup, do ro
 		return sample, err
 	}
 	b.settle(r.For)
-	if wanted.leadIn > 0 {
-		if _, err := s.take(do, wanted.leadIn); err != nil {
-			return sample, fmt.Errorf("before the round: %w", err)
-		}
-	}
 	awaitProfiles := c.profile(ctx, r)
 	memory := runner.WatchMemory(c.processes(), func() { sample, err = s.take(do, r.For) })
 	sample.Memory = memory
@@ -123,7 +118,8 @@ func (b *bench) warm(ctx context.Context, c *cluster, r runner.Round) error {
 	return err
 }
 
-// session returns a cluster's clients for the present case. New ones first go through half a round that doesn't count.
+// session returns a cluster's clients for the present case. Unless the case is about a cold topic or a failure, new
+// ones first go through half a round that doesn't count.
 func (b *bench) session(ctx context.Context, c *cluster, length time.Duration) (*session, error) {
 	if s := b.sessions[c]; s != nil {
 		return s, nil
@@ -135,7 +131,7 @@ func (b *bench) session(ctx context.Context, c *cluster, length time.Duration) (
 	if err != nil {
 		return nil, err
 	}
-	if s.workload != failover {
+	if s.workload != failover && !s.isCold {
 		if _, err := s.take(s.round(), length/2); err != nil {
 			s.end(ctx)
 			return nil, err

@@ -124,7 +124,7 @@ func (s *session) checkEnds() error {
 	defer client.Close()
 	from := slices.Clone(s.ends)
 	for partition := 0; partition < s.partitions; partition += max(s.partitions/checked, 1) {
-		from[partition]--
+		from[partition] = max(from[partition]-1, 0)
 	}
 	return s.readFrom(client, from)
 }

@@ -35,6 +35,8 @@ type session struct {
 	// ends has the next offset of each partition, and sent is their sum.
 	ends []int64
 	sent int64
+	// idleSince is when the topic was ready, or when the last burst ended.
+	idleSince time.Time
 
 	// mu guards the times of keyed records, which the producer and the group share.
 	mu     sync.Mutex
@@ -78,10 +80,15 @@ func (s *session) producerOptions() []kgo.Opt {
 	return options
 }
 
-// prepare returns once each partition has its backlog, or else one record, and the groups have read that.
+// prepare returns once each partition has its backlog, or else one record, and the groups have read that. A cold
+// topic stays empty.
 func (s *session) prepare() error {
 	if err := s.createTopic(); err != nil {
 		return err
+	}
+	if s.isCold {
+		s.idleSince = time.Now()
+		return nil
 	}
 	for i := range s.groups {
 		if err := s.join(fmt.Sprintf("%s-%d", s.topic, i)); err != nil {
@@ -175,8 +182,10 @@ func (s *session) take(do round, length time.Duration) (sample runner.Sample, er
 }
 
 // send waits only while too many records are open.
-func (s *session) send(partition int32) {
-	s.producer.Produce(s.ctx, s.record(place{partition, s.ends[partition]}), s.checkAnswer)
+func (s *session) send(partition int32) { s.sendThen(partition, s.checkAnswer) }
+
+func (s *session) sendThen(partition int32, answered func(*kgo.Record, error)) {
+	s.producer.Produce(s.ctx, s.record(place{partition, s.ends[partition]}), answered)
 	s.ends[partition]++
 	s.sent++
 }

@@ -36,8 +36,8 @@ type workload struct {
 	// batchBytes limits a batch before compression. 0 means the client's default, which is about 1 MB.
 	batchBytes int32
 	linger     time.Duration
-	// leadIn is how long the clients work before each round, because the servers have rested during the others' turns.
-	leadIn time.Duration
+	// isCold means that the topic gets no record before the first round.
+	isCold bool
 	// open is how many records may be without an answer, and run how many in a row go to the same partition.
 	open, run int
 	// groups is the number of consumer groups that read along.
@@ -97,7 +97,6 @@ func (w workload) spreadOver(partitions int) workload {
 	w.partitions = partitions
 	w.run = smallBatch
 	w.open = 16_000
-	w.leadIn = 5 * time.Second
 	return w
 }
 
@@ -111,6 +110,9 @@ func (w workload) random() workload {
 var limits = map[string][]runner.Limit{
 	"backlog/tls":   {{Against: syncingKafka, AtLeast: 1.2}, {Against: defaultKafka, AtLeast: 1.2}},
 	"backlog/bytes": {{AtMost: 1.05}},
+
+	"sparse/3k": {{Against: syncingKafka, AtMost: 0.5}},
+	"burst/3k":  {{Against: syncingKafka, AtMost: 0.5}},
 
 	"batches/random/allocated": {{AtMost: 3}},
 	"large/allocated":          {{AtMost: 3}},
@@ -180,6 +182,10 @@ func (b *bench) cases(systems []string) (cases []runner.Case) {
 	for _, w := range []workload{randomBatches, spreadBatches, widestBatches, spreadRandom, widestRandom} {
 		add(runner.Case{Name: w.name, Unit: "1/s", Per: "1,000 records", Slow: true}, setup{workload: w}, w.round())
 	}
+	for _, w := range []workload{sparseFew, sparseMany} {
+		add(runner.Case{Name: w.name, Unit: "ms", Per: "1,000 records", Slow: true}, setup{workload: w}, (*session).drip)
+	}
+	add(runner.Case{Name: idleMany.name, Unit: "ms", Per: "1,000 records", Slow: true}, setup{workload: idleMany}, (*session).burst)
 	for _, w := range []workload{randomBatches, largeBatches, randomBacklog} {
 		add(runner.Case{Name: w.name + "/allocated", Unit: "count", Slow: true}, setup{workload: w}, (*session).countAllocations)
 	}

@@ -62,7 +62,7 @@ func TestAReaderOfTransactionsNoticesEachWrongRecord(t *testing.T) {
 }
 
 func TestOurNodesGoThroughEachSortOfCase(t *testing.T) {
-	samples := measureOnce(t, rivven, "one", "large", "backlog/bytes", "backlog/tls", "groups", "keyed",
+	samples := measureOnce(t, rivven, "one", "large", "backlog/bytes", "backlog/tls", "groups", "keyed", "sparse/30",
 		"transactions/1/tuned", "transactions/16", "transactions/read", "transactions/read/ratio", "ledger/rate",
 		"crowd/form/classic", "crowd/idle/consumer", "metadata/answer", "metadata/create", "starved/consumer",
 		"kill", "cut")

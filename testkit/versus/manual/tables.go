@@ -50,6 +50,11 @@ var tables = []table{
 		{name: "large/allocated", title: "for each byte in large batches"},
 		{name: "backlog/random/allocated", title: "for each byte of a backlog"},
 	}},
+	{"sparse", "kafka --for 5s --warm-up 2m", append([]column{ours}, kafkas...), []line{
+		{name: "sparse/30", title: "median write latency at 1,000 records a second, in 30 partitions", delays: "its p50 and p99"},
+		{name: "sparse/3k", title: "the same in 3,000 partitions", delays: "its p50 and p99"},
+		{name: "burst/3k", title: "a burst of 24,000 records into 3,000 idle partitions"},
+	}},
 	{"kafka-failover", "kafka --for 1s --warm-up 5s --failures 3", []column{ours, kafkas[1], {"kafka-fast", "Kafka with short timers"}}, []line{
 		{name: "kill", title: "the pause after a server is killed"},
 		{name: "cut", title: "the pause after a server goes silent"},
