@@ -5,5 +5,8 @@ package featurelevel
 //
 // That record is the only guard that a new format needs. Write the format only at its level, and add a line here.
 func Formats() []string {
-	return []string{"logs that start inside a batch"}
+	return []string{
+		"logs that start inside a batch",
+		"logs that rely on the roster of their journal",
+	}
 }

@@ -18,6 +18,10 @@ import (
 // A disk with the methods JournalSlot and AwaitJournal gets a journal from topiclog.FilesOn, which all small writes then use.
 const journalFile = ".journal"
 
+var rosterFiles = []string{"+roster.0", "+roster.1"}
+
+func isRoster(name string) bool { return slices.Contains(rosterFiles, name) }
+
 func (d logDisk) JournalSlot() *atomic.Value {
 	if d.model.lacksJournals {
 		return nil
@@ -38,16 +42,20 @@ func (d logDisk) AwaitJournal(ctx context.Context, holds func() bool) error {
 	return nil
 }
 
-type journaledFiles struct{ files }
+func (files) JournalSlot() *atomic.Value                      { return new(atomic.Value) }
+func (files) AwaitJournal(context.Context, func() bool) error { return nil }
 
-func (journaledFiles) JournalSlot() *atomic.Value                      { return new(atomic.Value) }
-func (journaledFiles) AwaitJournal(context.Context, func() bool) error { return nil }
-
-// replayInto adds what the journal has for a copy of some files. Dropping a log that doesn't exist does nothing else.
+// replayInto adds the roster to a copy of some files, and what the journal has for them. Dropping a log that doesn't
+// exist does nothing else.
 func (d *spiedDisk) replayInto(content files) {
+	for _, name := range rosterFiles {
+		if roster := d.Content(name); roster != nil && len(content) > 0 {
+			content[name] = slices.Clone(roster)
+		}
+	}
 	if journal := d.Content(journalFile); journal != nil {
 		content[journalFile] = journal
-		s := topiclog.FilesOn(func(topic.Host) storage.Disk { return journaledFiles{content} })
+		s := topiclog.FilesOn(func(topic.Host) storage.Disk { return content })
 		err := s.Drop(context.Background(), topic.Host{}, topic.Key{Topic: "none", TopicID: "0"})
 		d.model.w.Require("topics: the files of a log can be opened", err == nil && content[journalFile] == nil, "node %d: %v", d.node, err)
 	}
@@ -134,6 +142,30 @@ func (d drill) loseJournal(removes bool) {
 	d.expect("topics: a copy that has lost its end gets a new id", before == 0 || d.p().CopyOn(victim).GetId() != before)
 }
 
+// loseRoster removes one copy of a node's roster, which costs nothing, or both.
+func (d drill) loseRoster(copies int) {
+	victim := d.shuffled(d.roles())[0]
+	d.writeToJournal(victim)
+	before := d.p().CopyOn(victim).GetId()
+	d.now(func() {
+		d.node(victim).Crash(testkit.LoseUnsynced)
+		for _, name := range rosterFiles[:copies] {
+			d.disk(victim).SetContent(name, nil)
+		}
+		if copies == len(rosterFiles) {
+			d.disk(victim).setJournal(nil)
+		}
+	})
+	d.w.Count("roster lost")
+	d.mend()
+	c := d.p().CopyOn(victim)
+	if copies == len(rosterFiles) {
+		d.expect("topics: a copy that has lost its end gets a new id", c.GetId() != before)
+	} else {
+		d.expect("topics: a torn end costs no copy", c == nil || c.Id == before)
+	}
+}
+
 // breakJournal makes a running node's journal fail, and leaves no room for another. Its logs must go on without it.
 func (d drill) breakJournal() {
 	victim := d.p().Leader
@@ -161,6 +193,13 @@ func TestLostJournalCostsOnlyTheCopy(t *testing.T) {
 		d.loseJournal(true)
 		d.loseJournal(false)
 		d.breakJournal()
+	})
+}
+
+func TestLostRosterCostsOnlyTheCopy(t *testing.T) {
+	brokerCluster{logs: true}.drill(t, topic.Config{Partitions: 1}, func(d drill) {
+		d.loseRoster(1)
+		d.loseRoster(2)
 	})
 }
 

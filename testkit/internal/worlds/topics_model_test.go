@@ -349,7 +349,7 @@ func (m *brokerModel) spreadOverRacks(*node.Node) error {
 func (m *brokerModel) tidy(*node.Node) error {
 	table := m.w.View().Table()
 	for _, id := range slices.Sorted(maps.Keys(m.disks)) {
-		left := slices.DeleteFunc(m.disks[id].Names(), func(name string) bool { return name == journalFile })
+		left := slices.DeleteFunc(m.disks[id].Names(), func(name string) bool { return name == journalFile || isRoster(name) })
 		for p := range table.Partitions() {
 			left = slices.DeleteFunc(left, func(name string) bool { return isFileOf(keyIn(table, p), name) && slices.Contains(p.Replicas, id) })
 		}

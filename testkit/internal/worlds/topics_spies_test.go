@@ -96,7 +96,7 @@ func (d *spiedDisk) namesOf(key topic.Key) []string {
 	return slices.DeleteFunc(d.Names(), func(name string) bool { return !isFileOf(key, name) })
 }
 
-// files returns a copy of what a node has synced of a partition, in its files or in the journal.
+// files returns a copy of what a node has synced of a partition, in its files or in the journal, with the roster.
 func (d *spiedDisk) files(key topic.Key) files {
 	synced := files{}
 	for _, name := range d.namesOf(key) {
@@ -113,7 +113,9 @@ func (d *spiedDisk) replace(key topic.Key, content files) {
 		d.SetContent(name, nil)
 	}
 	for name, data := range content {
-		d.SetContent(name, append([]byte{}, data...))
+		if !isRoster(name) { // the copy's roster goes with a journal that was replayed only into the copy
+			d.SetContent(name, append([]byte{}, data...))
+		}
 	}
 }
 

@@ -106,7 +106,9 @@ func inspect(key topic.Key, content files) (c copyState, _ error) {
 // drawHarm returns a change to the files of a copy. Only a node that is down can have its last file changed, because
 // that has writes which aren't synced.
 func (s *streams) drawHarm(content files, isDown bool) func(files) {
-	names := slices.DeleteFunc(slices.Sorted(maps.Keys(content)), func(name string) bool { return len(content[name]) == 0 || !isDown && !strings.HasSuffix(name, ".seg") })
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(content)), func(name string) bool {
+		return len(content[name]) == 0 || isRoster(name) || !isDown && !strings.HasSuffix(name, ".seg")
+	})
 	if !isDown {
 		names = names[:max(len(names)-2, 0)] // the very last may be just being created
 	}

@@ -86,6 +86,13 @@ func (flush) IgnoreDeadLetterLogging() {}
 // IgnoreDeadLetterLogging keeps protoactor quiet while the node stops.
 func (tick) IgnoreDeadLetterLogging() {}
 
+// Due is the message of a timer that belongs to the node's logs as a whole, and so must outlast any replica. Run mustn't
+// block. Local message.
+type Due struct{ Run func() }
+
+// IgnoreDeadLetterLogging keeps a timer that outlasts its node out of protoactor's log.
+func (*Due) IgnoreDeadLetterLogging() {}
+
 // Receive handles one message.
 func (e *exchange) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
@@ -126,6 +133,8 @@ func (e *exchange) Receive(ctx actor.Context) {
 		e.forget(ctx, m)
 	case *Reply:
 		e.link(ctx, Peer{m.To[0].Node, m.To[0].PID.Address}).enqueue(ctx, m)
+	case *Due:
+		m.Run()
 	case tick:
 		e.alarm.Stop()
 		e.flush(ctx)

@@ -38,6 +38,7 @@ type node struct {
 	writing, sharing, reading pool
 	// smallAppends counts the running jobs whose writes are small enough for the journal.
 	smallAppends atomic.Int32
+	journalClock journalClock
 	// waitingBytes is the size of all appends that wait for their answers, and writers that of the leaders' caches of sequences.
 	waitingBytes, writers atomic.Int64
 	scrubs                scrubLine
@@ -108,6 +109,7 @@ func nodeOf(ctx actor.Context) (*node, error) {
 	n.lastingWriters = m.Gauge("rivven_topiclog_writers", writers, "sort", "lasting")
 	n.singleWriters = m.Gauge("rivven_topiclog_writers", writers, "sort", "single")
 	n.rests.gauge = m.Gauge("rivven_topiclog_read_ahead_bytes", "Memory of the events that are kept for readers whose pages are smaller than a batch; at most 64 MiB.")
+	n.journalClock = journalClock{system.Env(), pid}
 	n.limiter = exchange.LimiterOf(ctx.ActorSystem())
 	n.disks = vitals.LogDisksOf(ctx.ActorSystem())
 	const syncs = "Syncs of the files of logs, and of the journal that their small writes share."

@@ -112,7 +112,7 @@ type Status struct {
 	Writers WritersStatus
 	// SetAside describes a file that was set aside since the last status, or is nil.
 	SetAside error
-	// Journaled means that the log relies on the journal. LostJournal is set once if that has cost the log its end.
+	// Journaled means that the log is a member of the journal. LostJournal is set once if that has cost the log its end.
 	Journaled, LostJournal bool
 	// Lingers means that trimmed batches are still in the files.
 	Lingers bool

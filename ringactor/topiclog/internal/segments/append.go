@@ -61,7 +61,7 @@ func (ap *appender) prepareFor(ctx context.Context, end topic.Position, batches 
 		return err
 	}
 	if slices.ContainsFunc(batches, func(b *logpb.Batch) bool { return b.Count > 0 || b.Compressed || b.Skip > 0 }) {
-		return ap.head.upgrade(ctx, formatFor(batches))
+		return ap.head.upgrade(ctx, formatFor(batches), ap.sharing.markFor(ctx, &ap.head.state, batches))
 	}
 	return nil
 }

@@ -51,7 +51,7 @@ func InDirectory(dir string) storage.Storage {
 
 		journal: journalOptions{
 			size: 8 << 20, minSize: 2 << 20, maxSize: maxJournal, block: blockSize, smallWrite: SmallWrite,
-			minConcurrent: 3, joinAt: 3, maxCredit: 32, minWritesPerLap: 4, writesPerLap: 32, reviewEvery: 256,
+			minConcurrent: 3, minWritesPerLap: 4, writesPerLap: 32, reviewEvery: 256,
 			keptBytes: 32 << 20, backoff: 10_000,
 		},
 	}

@@ -178,8 +178,8 @@ func TestLinksToOneDirectoryShareItsJournal(t *testing.T) {
 	must(t, os.CopyFS(filepath.Join(crashed.DataDir, "events"), os.DirFS(disk)))
 	for i, before := range logs {
 		l := openAt(t, InDirectory("events"), crashed, uint32(i), 9)
-		if !before.head.journaled || before.sharing.journal != logs[0].sharing.journal || l.ID() != before.ID() || intactRanges(t, l) != "0-5" {
-			t.Errorf("log %d has id %d with %s; it relied on a journal: %t", i, l.ID(), intactRanges(t, l), before.head.journaled)
+		if !before.sharing.isMember() || before.sharing.journal != logs[0].sharing.journal || l.ID() != before.ID() || intactRanges(t, l) != "0-5" {
+			t.Errorf("log %d has id %d with %s; it relied on a journal: %t", i, l.ID(), intactRanges(t, l), before.sharing.isMember())
 		}
 	}
 }

@@ -25,7 +25,7 @@ func OnDisk(disk func(topic.Host) storage.Disk) storage.Storage {
 		// Every log joins at once, and the ring often wraps, grows and shrinks.
 		journal: journalOptions{
 			size: 8 << 10, minSize: 512, maxSize: 32 << 10, keptBytes: 32 << 10, block: 64, smallWrite: 1 << 10,
-			minConcurrent: 1, joinAt: 1, maxCredit: 1, writesPerLap: 4, reviewEvery: 16, backoff: 4,
+			minConcurrent: 1, writesPerLap: 4, reviewEvery: 16, backoff: 4,
 		},
 	}
 	return newStore(o, func(host topic.Host) (volume, error) { return onDisk{Disk: disk(host)}, nil })

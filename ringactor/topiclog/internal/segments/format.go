@@ -18,6 +18,7 @@ const (
 	headMagic3     = "RVTLOG03"
 	headMagic4     = "RVTLOG04"
 	headMagic5     = "RVTLOG05"
+	headMagic6     = "RVTLOG06"
 	segmentMagic   = "RVTSEG01"
 	writersMagic   = "RVTWRT01"
 	landmarksMagic = "RVTMRK01"
@@ -33,6 +34,7 @@ const (
 	stateSize2        = 8 + 21*8 + 4
 	stateSize4        = stateSize2 + 3*8
 	stateSize5        = stateSize4 + 2*8
+	stateSize6        = stateSize5 + 2*8
 	segmentHeaderSize = 8 + 5*8 + 4
 	writersHeaderSize = 8 + 3*8 + 4
 	stretchSize       = 8 + 5*8 + 4
@@ -124,7 +126,7 @@ type cursor struct {
 // isKnownHeadMagic reports whether this program can read a head with that magic.
 func isKnownHeadMagic(magic string) bool {
 	variant := variantOf([]byte(magic))
-	known := []string{headMagic, headMagic2, headMagic3, headMagic4, headMagic5}
+	known := []string{headMagic, headMagic2, headMagic3, headMagic4, headMagic5, headMagic6}
 	return slices.ContainsFunc(known, func(plain string) bool { return magic == variant.magic(plain) })
 }
 
@@ -168,6 +170,10 @@ func (s *state) encode() []byte {
 	fields = append(fields, s.saves, s.safe, uint64(s.memo.at), uint64(s.memo.size), uint64(s.memo.sum))
 	magic := headMagic2
 	switch {
+	case s.isMarked():
+		magic = headMagic6
+		fields = append(fields, s.trimmed.fields()...)
+		fields = append(fields, s.floor.Epoch, s.floor.Offset, s.mark.id, s.mark.number)
 	case s.floor.Offset > 0:
 		magic = headMagic5
 		fields = append(fields, s.trimmed.fields()...)
@@ -188,11 +194,13 @@ func decodeCursor(f []uint64) cursor {
 }
 
 func decodeState(data []byte) (s state, ok bool) {
-	var f [26]uint64
+	var f [28]uint64
 	isVersion3, size := false, stateSize2
 	s.variant = variantOf(data)
 	switch {
-	case decodeRecord(data, s.magic(headMagic5), f[:]):
+	case decodeRecord(data, s.magic(headMagic6), f[:]):
+		size = stateSize6
+	case decodeRecord(data, s.magic(headMagic5), f[:26]):
 		isVersion3, size = f[15]&flagJournaled != 0, stateSize5
 	case decodeRecord(data, s.magic(headMagic4), f[:24]):
 		isVersion3, size = f[15]&flagJournaled != 0, stateSize4
@@ -207,9 +215,13 @@ func decodeState(data []byte) (s state, ok bool) {
 		cut: f[15]&flagCut != 0, settled: f[15]&flagSettled != 0, journaled: f[15]&flagJournaled != 0,
 		isVersion3: isVersion3, saves: f[16], safe: f[17], memo: extent{int64(f[18]), int64(f[19]), uint32(f[20])},
 		trimmed: decodeCursor(f[21:]), floor: topic.Position{Epoch: f[24], Offset: f[25]}, variant: s.variant,
+		mark: rosterMark{f[26], f[27]},
 	}
 	if s.isVersion2() {
 		s.landmarks = decodeLandmarks(data, size)
+	}
+	if size == stateSize6 && (!s.isVersion2() || !s.isMarked() || s.journaled) {
+		return s, false
 	}
 	if size == stateSize5 && (!s.isVersion2() || s.floor.Offset == 0) {
 		return s, false

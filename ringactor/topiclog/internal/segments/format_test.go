@@ -130,7 +130,7 @@ func TestOtherFormatsAreRefusedAndKept(t *testing.T) {
 	for _, tc := range []struct{ name, content, want string }{
 		{brokers, brokerMagic + "12345678", brokers + " is a log of the example broker (format events1)"},
 		{testHead, brokerMagic + "12345678", "example broker"},
-		{testHead, "RVTLOG06 and more", testHead + " has the format RVTLOG06"},
+		{testHead, "RVTLOG07 and more", testHead + " has the format RVTLOG07"},
 	} {
 		d := newTestDisk(lost, 0)
 		d.put(tc.name, []byte(tc.content))

@@ -22,7 +22,7 @@ type slot struct {
 // head keeps a log's state, and stores it in the slots. The other parts change the state in memory, and then call save
 // if the change must be durable, or outdateSeal if a crash may undo it.
 //
-// A saved state never relies on the journal, unless markReliance has saved it. Its format only ever rises.
+// A save ends the reliance on the journal, unless it is that of setJournaledFlag. Its format only ever rises.
 type head struct {
 	files   *logFiles
 	sharing *sharing
@@ -103,27 +103,34 @@ func (hd *head) restoreSlots(ctx context.Context) error {
 			return err
 		}
 	}
+	if hd.saves == 1 { // if the upgrade's last sync has failed, the disk may still have a slot of version 1 that the cache hides
+		if err := hd.files.Write(ctx, hd.files.headName, newerSlot, make([]byte, slotSize)); err != nil {
+			return err
+		}
+	}
 	return hd.writeSlots(ctx)
 }
 
 // upgrade turns a log of version 1 into one of version 2, and prepares it for a format of batches. A log with records
-// is always prepared for Kafka's. Its frames stay as they are. Errors: [ErrFull].
-func (hd *head) upgrade(ctx context.Context, batches batchFormat) error {
+// is always prepared for Kafka's. The same step stores a mark. Its frames stay as they are. Errors: [ErrFull].
+func (hd *head) upgrade(ctx context.Context, batches batchFormat, mark rosterMark) error {
 	batches = max(batches, hd.batches)
 	if hd.hasRecords {
 		batches = max(batches, kafkaBatches)
 	}
 	if hd.isVersion2() {
-		if hd.batches == batches {
+		if hd.batches == batches && hd.mark == mark {
 			return nil
 		}
 		hd.batches = batches
+		hd.mark = mark
 		return hd.save(ctx)
 	}
 	next, data := hd.state, make([]byte, headSize)
 	next.saves = 1
 	next.settled = false
 	next.batches = batches
+	next.mark = mark
 	copy(data, next.encode())
 	err := hd.files.Create(ctx, hd.files.stateName())
 	if err == nil {
@@ -254,15 +261,23 @@ func (hd *head) checkpointEvery(ctx context.Context, bytes int64) error {
 
 // tryUpgrade reports whether the log has version 2 afterwards. It is for what the log can also do without.
 func (hd *head) tryUpgrade(ctx context.Context) (bool, error) {
-	if err := hd.upgrade(ctx, ordinaryBatches); err != nil && !errors.Is(err, ErrFull) {
+	if err := hd.upgrade(ctx, ordinaryBatches, hd.mark); err != nil && !errors.Is(err, ErrFull) {
 		return false, err
 	}
 	return hd.isVersion2(), nil
 }
 
-// markReliance makes the log's state say that it needs the journal. It is called after the first record is stored, so that a
-// replay finds a record for each log with that mark.
-func (hd *head) markReliance(ctx context.Context) error {
+// noteReliance is called after a record is stored, so that a replay finds one for each log that says it needs the
+// journal. A marked log only notes the roster's number in its next seal.
+func (hd *head) noteReliance(ctx context.Context) error {
+	if !hd.isMarked() {
+		return hd.setJournaledFlag(ctx)
+	}
+	hd.mark.number = hd.sharing.member.listedIn
+	return nil
+}
+
+func (hd *head) setJournaledFlag(ctx context.Context) error {
 	if hd.journaled {
 		return nil
 	}

@@ -3,9 +3,9 @@ package segments
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/room"
 )
@@ -36,13 +36,8 @@ type journalOptions struct {
 	smallWrite int
 	// minConcurrent is how many logs have to be storing small writes at the same time before sharing saves a sync.
 	minConcurrent int
-	// Each log has a credit, which rises by one with each small write for which the journal pays, and falls by one with
-	// each other. The log joins when its credit reaches joinAt, which raises it to maxCredit, and leaves when it is
-	// used up. With 3 and 32, three paying writes in a row make a log join, and it takes 32 others in a row to make it
-	// leave. Joining and leaving cost syncs of their own, so a log shouldn't change its mind often.
-	joinAt, maxCredit int
-	// A write pays only if the log's previous write is at most 1/minWritesPerLap of the ring ago. Each member syncs its
-	// own segment every half ring, so a log that writes more rarely would only add a record to that sync.
+	// A write is rare if the log's previous one is more than 1/minWritesPerLap of the ring ago. Each member syncs its own
+	// segment every half ring, so a log that keeps writing so rarely would only add a record to that sync.
 	minWritesPerLap int64
 	// The ring grows until most logs write writesPerLap times in a lap. It is reviewed after reviewEvery small writes.
 	writesPerLap int64
@@ -79,7 +74,7 @@ type journalPhase int
 const (
 	journalUnread   journalPhase = iota // an earlier process may have left a file
 	journalAbsent                       // no log relies on a file
-	journalCreating                     // one log creates the file, and the others sync their own segments meanwhile
+	journalCreating                     // one log creates the file, and the others wait for it
 	journalActive
 	journalRetired // the file is never written again, and is removed after its last member has left
 )
@@ -94,9 +89,9 @@ const (
 //
 // Take a ring of 1,000 bytes (journal_ring.go changes that size), and a member whose base record is in the commit at
 // 200, which is its pin. Positions count on through all laps, so 1,200 is the same place in the file as 200.
-//   - When the head passes a point between 700 and 950, the member is reminded to sync its segment and to store a new
-//     base record, which moves its pin.
-//   - If it hasn't done so when a commit would reach beyond 1,200, that whole commit is refused with [ErrJournalBusy],
+//   - When the head passes a point between 700 and 950, the member is reminded to sync its segment. Its next record
+//     is a base record, which moves its pin. If it has none by 1,200, it is dropped (journal_roster.go).
+//   - If it hasn't synced when a commit would reach beyond 1,200, that whole commit is refused with [ErrJournalBusy],
 //     for all logs in it. Nobody waits for the slow member. Those logs sync their own segments, and the journal stays
 //     active.
 type journal struct {
@@ -114,7 +109,20 @@ type journal struct {
 	backoffLeft int                 // how many more requests to join are ignored
 	hasGrown    bool                // the file is larger than a new one usually is
 
+	// roster lists the logs that have relied on the journal without being members now: those of an earlier process, and
+	// those that have failed. saveRoster adds the members. mark is that of the last roster that is durable.
+	roster roster
+	mark   rosterMark
+	// isRosterOutdated means that the stored roster may list more logs, so the file must keep their records.
+	isRosterOutdated bool
+
+	committedAt time.Duration
+	isWatched   bool      // a timer will call checkIdle
+	isIdle      bool      // there has been no commit for journalIdle
+	toRemind    []*member // those of an idle folder that have yet to sync their segments
+
 	// The remaining fields belong to the caller that has the turn. Callers get it one at a time, in the order of lineUp.
+	copies rosterCopies
 	file   files
 	disk   *room.Disk
 	header journalHeader
@@ -128,6 +136,7 @@ type journal struct {
 	// backlogs describes the content of a retired file by prefix, once it has been read. kept is that file if it is small.
 	backlogs map[string]*backlog
 	kept     []byte
+	found    foundJournal
 }
 
 // member stands for a log that relies on the journal, and keeps the records that it may need from being overwritten. If
@@ -141,12 +150,20 @@ type member struct {
 	// spread delays its reminder by up to a quarter of the ring, so that logs that have joined together don't all sync
 	// their segments at the same moment.
 	spread uint8
-	// isDue asks the log to sync its segment, and to write a new base record.
+	// isDue asks the log to sync its segment.
 	isDue atomic.Bool
+
+	// usesRoster is false for a log with the flag journaled. The roster has the listing of the others from their first
+	// commit on, which has raised its number to listedIn.
+	usesRoster, isListed bool
+	listing, listedIn    uint64
+	// isResting means that the log's own files have all of its records, and isResuming that they have all but one, which
+	// waits for its commit.
+	isResting, isResuming bool
+	hasLeft               atomic.Bool
 }
 
-// remind asks the member's log for a new base record, unless it has been asked already. In a retired journal that
-// record is refused, which makes the log leave. The caller holds the journal's mu.
+// remind asks the member's log to sync its segment, unless it has been asked already. The caller holds the journal's mu.
 func (m *member) remind() {
 	if m.owner != nil && !m.isDue.Swap(true) {
 		m.owner.OnDue()
@@ -155,6 +172,7 @@ func (m *member) remind() {
 
 func newJournal(o journalOptions, s taskRunner, v volume) *journal {
 	j := &journal{journalOptions: o, taskRunner: s, volume: v, logs: map[string]*sharing{}, turn: s.newLatch()}
+	j.copies.volume = v
 	j.turn.open()
 	j.noteSize(0)
 	return j
@@ -186,14 +204,10 @@ func (j *journal) inTurn(ctx context.Context, work func(context.Context) error) 
 }
 
 // join adds a member, and creates the file if there is none. It returns [ErrJournalBusy] if the journal isn't active,
-// as while another log creates it, during the backoff, or while a retired file still has members.
+// as during the backoff, or while a retired file still has members.
 func (j *journal) join(ctx context.Context, log *sharing, m *member, salt uint64) error {
-	disk := log.files.room
-	if size := j.sizeOn(disk); size > 0 && j.beginCreating() {
-		h := journalHeader{salt, size, j.block}
-		if err := j.inTurn(ctx, func(ctx context.Context) error { return j.create(ctx, disk, h) }); err != nil {
-			return err
-		}
+	if err := j.provideFile(ctx, log.files.room, salt); err != nil {
+		return err
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -213,23 +227,21 @@ func (j *journal) retire() {
 	}
 	j.phase = journalRetired
 	j.backoffLeft = j.backoff
+	j.toRemind = nil
 	for _, m := range j.members {
 		m.remind()
 	}
 }
 
 func (j *journal) forget(m *member) {
-	j.locked(func() { j.members = slices.DeleteFunc(j.members, func(other *member) bool { return other == m }) })
+	j.locked(func() { j.dropIf(func(other *member) bool { return other == m }) })
 }
 
-// release removes a member whose log's files no longer rely on the journal. The file goes with the last member if the
-// journal is retired, or if the ring has grown, so that an idle node has its room back.
+// release removes a member whose log has saved a state that no longer relies on the journal.
 func (j *journal) release(ctx context.Context, m *member) {
-	j.forget(m)
 	j.locked(func() {
-		if len(j.members) == 0 && j.phase == journalActive && j.hasGrown {
-			j.phase = journalRetired
-		}
+		j.dropIf(func(other *member) bool { return other == m })
+		j.remindNextIdle()
 	})
 	j.tidy(ctx)
 }
@@ -257,16 +269,23 @@ func (j *journal) onClose(ctx context.Context, log *sharing) {
 	j.tidy(ctx)
 }
 
-// abandon notes that a log is no longer open, and returns its member, or nil. Such a member can never move its pin
-// again, and would block the ring, so the journal is retired and all other members leave. The caller holds mu.
-func (j *journal) abandon(prefix string) *member {
+// abandon notes that a log is no longer open, and reports whether it needs a replay. Its member can then never move its
+// pin again, and would block the ring, so the journal is retired and all other members leave. A member that rests just
+// waits to be dropped. The caller holds mu.
+func (j *journal) abandon(prefix string) (needsReplay bool) {
 	delete(j.logs, prefix)
 	for _, m := range j.members {
-		if m.prefix == prefix {
-			m.owner = nil
-			j.retire()
-			return m
+		if m.prefix != prefix {
+			continue
 		}
+		if m.owner != nil && m.isListed && !m.isResting {
+			j.roster.listed[rosterKey(prefix)] = m.listing
+		}
+		m.owner = nil
+		needsReplay = needsReplay || !m.isResting
 	}
-	return nil
+	if needsReplay {
+		j.retire()
+	}
+	return needsReplay
 }

@@ -56,7 +56,7 @@ func (j *journal) store(ctx context.Context, m *member, r *journalRecord, trimme
 		return err
 	}
 	j.yield()
-	c.err = j.write(context.WithoutCancel(ctx), c)
+	c.err = j.write(context.WithoutCancel(ctx), c, owner.Clock())
 	if c.err == nil {
 		owner.OnCommit()
 	}
@@ -66,12 +66,15 @@ func (j *journal) store(ctx context.Context, m *member, r *journalRecord, trimme
 // write stores a commit, moves the pins of its base records, and reminds the members whose pins are getting old. An
 // error of the disk retires the journal, because after a failed sync nobody knows what the file contains. The caller
 // has the turn.
-func (j *journal) write(ctx context.Context, c *commit) error {
+func (j *journal) write(ctx context.Context, c *commit, clock JournalClock) error {
 	at, err := j.writeAtHead(ctx, c)
 	size := int64(len(c.data))
 	buffers.Put(c.data)
 	if errors.Is(err, ErrJournalBusy) {
 		return err
+	}
+	if err == nil {
+		err = j.listJoiners(ctx, c)
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -81,8 +84,10 @@ func (j *journal) write(ctx context.Context, c *commit) error {
 	}
 	j.head = at + size
 	j.hasGrown = j.header.size > j.size
+	j.noteCommit(clock)
 	for _, m := range c.bases {
 		m.pin = at
+		m.isResuming = false
 		m.isDue.Store(false)
 	}
 	if j.phase == journalRetired || j.head >= j.checkedAt+j.laps.lengthFor(j.oldestPin)/checksPerLap {
@@ -104,7 +109,14 @@ func (j *journal) writeAtHead(ctx context.Context, c *commit) (at int64, _ error
 	if err := j.grow(ctx); err != nil {
 		return 0, err
 	}
-	at, ok := j.place(j.header.padded(len(c.data)))
+	size := j.header.padded(len(c.data))
+	at, ok := j.place(size)
+	if !ok {
+		if err := j.makeRoom(ctx, size); err != nil {
+			return 0, err
+		}
+		at, ok = j.place(size)
+	}
 	if !ok {
 		return 0, ErrJournalBusy
 	}
@@ -130,14 +142,20 @@ func (j *journal) beginLap(ctx context.Context) error {
 	return nil
 }
 
-// place returns the position for a commit. A commit never wraps: if it doesn't fit before the end of the lap, it begins
-// the next one. ok is false if the commit is larger than the ring, or would overwrite a member's base record.
-func (j *journal) place(size int64) (at int64, ok bool) {
-	at, l := j.head, j.laps
-	if at+size > l.start+l.length {
-		l = l.next(j.nextLength())
-		at = l.start
+// nextPlace returns the position for a commit, and the laps that go with it. A commit never wraps: if it doesn't fit
+// before the end of the lap, it begins the next one.
+func (j *journal) nextPlace(size int64) (at int64, _ laps) {
+	if j.head+size <= j.laps.start+j.laps.length {
+		return j.head, j.laps
 	}
+	l := j.laps.next(j.nextLength())
+	return l.start, l
+}
+
+// place takes the position for a commit. ok is false if the commit is larger than the ring, or would overwrite a
+// member's base record.
+func (j *journal) place(size int64) (at int64, ok bool) {
+	at, l := j.nextPlace(size)
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if !l.keeps(j.oldestPin, at+size) {
@@ -148,7 +166,7 @@ func (j *journal) place(size int64) (at int64, ok bool) {
 		return at, true
 	}
 	for _, m := range j.members {
-		if m.pin != unpinned && !l.keeps(m.pin, at+size) {
+		if m.pin != unpinned && !m.isResting && !l.keeps(m.pin, at+size) {
 			m.remind()
 		}
 	}
@@ -166,7 +184,7 @@ func (j *journal) checkMembers() {
 			isOld = j.head-m.pin > length/2+length/4*int64(m.spread)/256
 			j.oldestPin = min(j.oldestPin, m.pin)
 		}
-		if isOld || j.phase == journalRetired {
+		if isOld && !m.isResting || j.phase == journalRetired {
 			m.remind()
 		}
 	}

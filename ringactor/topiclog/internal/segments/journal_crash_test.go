@@ -51,6 +51,35 @@ type tally struct {
 	reminders, commits, refusals atomic.Int64
 	// others is the number of further logs that a test writes at the same time.
 	others int
+	// lacksRoster stands for a cluster that is being upgraded, whose logs use the flag in their states.
+	lacksRoster bool
+
+	// The clock stands still between the calls of passTime.
+	now    time.Duration
+	timers []func()
+}
+
+func (o *tally) MayUseRoster() bool              { return !o.lacksRoster }
+func (o *tally) Clock() JournalClock             { return o }
+func (o *tally) Now() time.Duration              { return o.now }
+func (o *tally) After(_ time.Duration, f func()) { o.timers = append(o.timers, f) }
+
+// passTime lets the folder become idle, and gives each log the call of Settle that a reminder would cause.
+func (o *tally) passTime(ctx context.Context, logs []*log) error {
+	o.now += journalIdle
+	timers := o.timers
+	o.timers = nil
+	for _, f := range timers {
+		f()
+	}
+	for range len(logs) { // in whichever order they are reminded
+		for _, l := range logs {
+			if _, err := l.Settle(ctx, 0); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 func (o *tally) SmallAppends() int { return o.others + 1 }
@@ -81,6 +110,8 @@ type crashRun struct {
 	before, after [3]promised
 	lastID        topic.ID
 	laps          int64
+	// upgradeAt is the step from which the logs may use the roster.
+	upgradeAt int
 	// tune changes the options of each new process, unless it is nil.
 	tune func(*store)
 }
@@ -134,6 +165,7 @@ func (r *crashRun) openAll() error {
 
 func (r *crashRun) restart() {
 	r.disk.crash()
+	r.owner.timers = nil
 	r.store = r.disk.boot()
 	r.store.journal.size = 2 << 10
 	r.store.journal.maxSize = 2 << 10 // journal_ring_test.go has rings that change
@@ -178,6 +210,12 @@ func (r *crashRun) step(step int, random *rand.Rand) error {
 		r.before[2] = promised{}
 		return r.open(2)
 	}
+	if step == 47 {
+		return r.owner.passTime(ctx, r.logs[:])
+	}
+	if step == r.upgradeAt {
+		r.owner.lacksRoster = false
+	}
 	i := random.IntN(4) % 3
 	if err := r.change(step, random, i); err != nil {
 		return err
@@ -207,12 +245,13 @@ func (r *crashRun) cutReplay() {
 
 // runUntilCut lets the disk fail after some calls, and goes on for a few steps after recovery. It reports whether it got that far.
 func runUntilCut(t *testing.T, l loss, calls int, recovery func(*crashRun)) (wasCut bool) {
-	r := &crashRun{t: t, what: fmt.Sprintf("after %d calls", calls), disk: newTestDisk(l, uint64(calls)), owner: &tally{}}
+	r := &crashRun{t: t, what: fmt.Sprintf("after %d calls", calls), disk: newTestDisk(l, uint64(calls))}
+	r.owner, r.upgradeAt = &tally{lacksRoster: true}, 20
 	r.restart()
 	must(t, r.openAll())
 	r.disk.left = calls
 	random := rand.New(rand.NewPCG(uint64(l), 1))
-	for step, steps := 0, 70; step < steps; step++ {
+	for step, steps := 0, 85; step < steps; step++ {
 		err := r.step(step, random)
 		if r.disk.left != -2 {
 			must(t, err)

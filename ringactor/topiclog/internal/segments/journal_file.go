@@ -7,24 +7,44 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/disk/room"
 )
 
-// beginCreating reports whether the caller is the one to create the file. It counts down the backoff.
-func (j *journal) beginCreating() bool {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if j.phase != journalAbsent {
+// provideFile creates the file if there is none, or waits for the log that does so.
+func (j *journal) provideFile(ctx context.Context, disk *room.Disk, salt uint64) error {
+	size := j.sizeOn(disk)
+	var phase journalPhase
+	var mayTry bool
+	j.locked(func() {
+		phase = j.phase
+		mayTry = (phase == journalAbsent && size > 0 || phase == journalRetired && len(j.members) == 0) && !j.backsOff()
+		if mayTry && phase == journalAbsent {
+			j.phase = journalCreating
+		}
+	})
+	switch {
+	case phase == journalCreating:
+		return j.inTurn(ctx, func(context.Context) error { return nil })
+	case !mayTry:
+		return nil
+	case phase == journalRetired: // the roster couldn't be written, so the last file is still there
+		j.locked(func() { j.backoffLeft = j.backoff })
+		j.tidy(ctx)
+		return nil
+	}
+	return j.inTurn(ctx, func(ctx context.Context) error { return j.create(ctx, disk, journalHeader{salt, size, j.block}) })
+}
+
+// backsOff reports whether a request that needs a new file is ignored, and counts it. The caller holds mu.
+func (j *journal) backsOff() bool {
+	if j.backoffLeft == 0 {
 		return false
 	}
-	if j.backoffLeft > 0 {
-		j.backoffLeft--
-		return false
-	}
-	j.phase = journalCreating
+	j.backoffLeft--
 	return true
 }
 
 // create makes the file and activates the journal. After a failure it removes the file, and starts the backoff. The
 // caller has the turn.
 func (j *journal) create(ctx context.Context, disk *room.Disk, h journalHeader) error {
+	h.salt += j.currentMark().number // a simulated log always draws the same one
 	err := ErrJournalBusy
 	if disk.Spare(int(h.size)) {
 		defer disk.Done(int(h.size))
@@ -41,7 +61,11 @@ func (j *journal) create(ctx context.Context, disk *room.Disk, h journalHeader) 
 	j.noteSize(h.size)
 	j.head, j.number = 0, 0
 	j.oldestPin, j.checkedAt = 0, 0
-	j.locked(func() { j.phase = journalActive })
+	j.locked(func() {
+		j.phase = journalActive
+		j.isWatched = false // the last timer may have ended with its node
+		j.isIdle = false
+	})
 	return nil
 }
 
@@ -53,6 +77,9 @@ func (j *journal) allocate(ctx context.Context, h journalHeader) error {
 	if err := j.file.Remove(ctx, journalName); err != nil {
 		return err
 	}
+	if err := j.nameInRoster(ctx, h.salt); err != nil {
+		return err
+	}
 	if err := j.file.Create(ctx, journalName); err != nil {
 		return err
 	}
@@ -60,6 +87,20 @@ func (j *journal) allocate(ctx context.Context, h journalHeader) error {
 		return err
 	}
 	return j.writeDurably(ctx, 0, h.encode())
+}
+
+// nameInRoster is called while there is no file. So a file that the roster doesn't name is from another time.
+func (j *journal) nameInRoster(ctx context.Context, salt uint64) error {
+	var hasRoster bool
+	j.locked(func() {
+		j.roster.journal = salt
+		j.roster.commit = 0
+		hasRoster = j.roster.id != 0
+	})
+	if !hasRoster {
+		return nil
+	}
+	return j.saveRoster(ctx)
 }
 
 func (j *journal) openFile(ctx context.Context) (err error) {
@@ -84,34 +125,59 @@ func (j *journal) writeDurably(ctx context.Context, offset int64, data []byte) e
 }
 
 // needs reports whether the file has to stay, and whether its descriptor may stay open. A retired file stays while it
-// has members, and stays open while any log is.
+// has members, and stays open while any log is. The caller holds mu.
 func (j *journal) needs() (file, descriptor bool) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
 	inUse := j.phase != journalRetired
 	return inUse || len(j.members) > 0, inUse || len(j.logs) > 0
 }
 
-// tidy removes or closes a retired file, as far as it isn't needed.
+// isSuperfluous reports whether a ring that has grown has no member left. It goes, so that an idle node has its room
+// back. The caller holds mu.
+func (j *journal) isSuperfluous() bool {
+	return j.phase == journalActive && j.hasGrown && len(j.members) == 0
+}
+
+// tidy drops the members of an idle or retired journal once they all rest, and then removes or closes the file as far as
+// it isn't needed.
 func (j *journal) tidy(ctx context.Context) {
-	if file, descriptor := j.needs(); file && descriptor {
-		return
-	}
-	_ = j.inTurn(ctx, func(ctx context.Context) error { // the next process does it otherwise
-		switch file, descriptor := j.needs(); {
-		case !file:
-			j.remove(ctx)
-		case !descriptor:
-			j.closeFile()
-		}
-		return nil
+	var isDue bool
+	j.locked(func() {
+		file, descriptor := j.needs()
+		isDue = !file || !descriptor || j.isSuperfluous() || j.mayDropAllResting()
 	})
+	if isDue {
+		_ = j.inTurn(ctx, j.tidyInTurn) // a later call or the next process does it otherwise
+	}
+}
+
+func (j *journal) tidyInTurn(ctx context.Context) (err error) {
+	var file, descriptor, isOutdated bool
+	j.locked(func() {
+		if j.mayDropAllResting() {
+			j.dropIf(func(m *member) bool { return m.isResting })
+		}
+		if j.isSuperfluous() {
+			j.phase = journalRetired
+		}
+		file, descriptor = j.needs()
+		isOutdated = j.isRosterOutdated
+	})
+	if isOutdated {
+		err = j.saveRoster(ctx)
+	}
+	switch {
+	case !file && err == nil:
+		j.remove(ctx)
+	case !descriptor:
+		j.closeFile()
+	}
+	return err
 }
 
 // remove deletes the file, so that a new one can be created. The caller has the turn.
 func (j *journal) remove(ctx context.Context) {
 	if j.openFile(ctx) == nil {
-		_ = j.file.Remove(ctx, journalName) // a file that stays is harmless, because no state names its records
+		_ = j.file.Remove(ctx, journalName) // a file that stays is harmless: its records repeat what the segments have
 	}
 	j.closeFile()
 	j.backlogs = nil

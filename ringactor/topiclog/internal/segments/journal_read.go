@@ -60,10 +60,18 @@ type storedCommit struct {
 	size, sum uint64
 }
 
+// foundJournal describes the file that was read last. It is zero if that was missing, or had no intact header.
+type foundJournal struct {
+	salt uint64
+	// lastCommit is the number of the last intact commit.
+	lastCommit uint64
+}
+
 // read returns the backlogs by prefix, or nil if there is no file.
 func (j *journal) read(ctx context.Context) (map[string]*backlog, error) {
 	j.closeFile() // its session may remember an error
 	j.kept = nil
+	j.found = foundJournal{}
 	if err := j.openFile(ctx); err != nil {
 		return nil, err
 	}
@@ -76,6 +84,7 @@ func (j *journal) read(ctx context.Context) (map[string]*backlog, error) {
 	if !ok {
 		return map[string]*backlog{}, nil
 	}
+	isWhole := true
 	if h.size <= j.keptBytes {
 		content := make([]byte, h.block+h.size)
 		n, unread, err := file.read(ctx, journalName, h.block, content[h.block:])
@@ -83,9 +92,11 @@ func (j *journal) read(ctx context.Context) (map[string]*backlog, error) {
 			return nil, err
 		}
 		j.kept = content[:int(h.block)+n]
-		return h.readBacklogs(ctx, &blockGuard{files: j.source()}, !unread)
+		file, isWhole = &blockGuard{files: j.source()}, !unread
 	}
-	return h.readBacklogs(ctx, file, true)
+	backlogs, lastCommit, err := h.readBacklogs(ctx, file, isWhole)
+	j.found = foundJournal{h.salt, lastCommit}
+	return backlogs, err
 }
 
 func readJournalHeader(ctx context.Context, file *blockGuard) (_ journalHeader, ok bool, _ error) {
@@ -136,10 +147,12 @@ func (h journalHeader) findCommits(ctx context.Context, file *blockGuard) (all [
 
 // readBacklogs sorts the records by their logs. A commit is written only after its predecessor was synced, so only the
 // last can be torn. isWhole is false if the file is known to lack some of its blocks.
-func (h journalHeader) readBacklogs(ctx context.Context, file *blockGuard, isWhole bool) (map[string]*backlog, error) {
+func (h journalHeader) readBacklogs(ctx context.Context, file *blockGuard, isWhole bool) (
+	_ map[string]*backlog, lastCommit uint64, _ error,
+) {
 	commits, hasEnd, err := h.findCommits(ctx, file)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	backlogs := map[string]*backlog{}
 	var body []byte
@@ -150,7 +163,7 @@ func (h journalHeader) readBacklogs(ctx context.Context, file *blockGuard, isWho
 		}
 		body = slices.Grow(body[:0], int(c.size))[:c.size]
 		if _, _, err := file.read(ctx, journalName, c.at, body); err != nil {
-			return nil, err
+			return nil, 0, err
 		}
 		if c.sum != uint64(crc32.Checksum(body, castagnoli)) || !addRecords(backlogs, c, body) {
 			continue
@@ -164,7 +177,7 @@ func (h journalHeader) readBacklogs(ctx context.Context, file *blockGuard, isWho
 	for _, b := range backlogs {
 		b.isComplete = hasEnd && b.baseIn >= unbrokenFrom
 	}
-	return backlogs, nil
+	return backlogs, last, nil
 }
 
 // addRecords reports whether the body of a commit could be decoded.

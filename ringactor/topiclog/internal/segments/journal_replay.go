@@ -30,7 +30,7 @@ func (j *journal) recoverFor(ctx context.Context, s *store, prefix string, mayGi
 		return err
 	}
 	var isDue bool
-	j.locked(func() { isDue = j.abandon(prefix) != nil || j.phase == journalUnread || j.phase == journalRetired })
+	j.locked(func() { isDue = j.abandon(prefix) || j.phase == journalUnread || j.phase == journalRetired })
 	if !isDue {
 		return nil
 	}
@@ -68,13 +68,16 @@ func (j *journal) dueWith(ctx context.Context, prefix string) (due []*member, er
 	j.locked(func() {
 		isFirst = j.phase == journalUnread
 		for _, m := range j.members {
-			if m.owner == nil && (len(due) == 0 || m.prefix == prefix) {
+			if m.owner == nil && !m.isResting && (len(due) == 0 || m.prefix == prefix) {
 				due = append(due, m)
 			}
 		}
 	})
 	if j.backlogs == nil && (isFirst || len(due) > 0) {
 		j.backlogs, err = j.read(ctx)
+	}
+	if err == nil && isFirst {
+		err = j.loadRoster(ctx)
 	}
 	if err == nil && len(j.backlogs) > 0 && j.kept == nil {
 		err = j.openFile(ctx)
@@ -89,7 +92,7 @@ func (j *journal) dueWith(ctx context.Context, prefix string) (due []*member, er
 	defer j.mu.Unlock()
 	j.members = slices.Clone(due)
 	j.phase = journalRetired
-	if j.backlogs == nil {
+	if j.backlogs == nil && !j.isRosterOutdated { // otherwise tidy writes the roster
 		j.phase = journalAbsent
 	}
 	return due, nil
@@ -105,12 +108,22 @@ func (s *store) replay(ctx context.Context, j *journal, prefix string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(l.head.applyBacklog(ctx, j.source(), b), l.files.close())
+	return errors.Join(l.head.applyBacklog(ctx, j, b), l.files.close())
 }
 
-// applyBacklog frees the log from the journal if the backlog is complete. Otherwise the state keeps its flag, from which
-// Open learns that the end is lost.
-func (hd *head) applyBacklog(ctx context.Context, journal files, b *backlog) error {
+// vouchesFor reports whether a backlog has all that its log has stored in the journal. For a marked log, the roster has
+// to confirm that the file is no older copy. The caller has the turn.
+func (j *journal) vouchesFor(s *state, b *backlog) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	isCurrent := j.roster.knows(s.mark) && j.found.salt == j.roster.journal && j.found.lastCommit >= j.roster.commit
+	return b.isComplete && (s.journaled || s.isMarked() && isCurrent)
+}
+
+// applyBacklog frees the log from the journal if the backlog is complete. Otherwise the log keeps its flag or its place on
+// the roster, from which Open learns that the end is lost. A complete backlog is applied even to a log that isn't
+// listed, in case the roster is stale.
+func (hd *head) applyBacklog(ctx context.Context, j *journal, b *backlog) error {
 	found, err := hd.load(ctx)
 	s := hd.state
 	switch {
@@ -123,24 +136,32 @@ func (hd *head) applyBacklog(ctx context.Context, journal files, b *backlog) err
 			return err
 		}
 	}
-	if !s.journaled || s.salt != b.salt || s.saves != b.saves {
+	isWhole := j.vouchesFor(&s, b)
+	if s.salt != b.salt || s.saves != b.saves || !isWhole && !j.hasLostEnd(hd.files.prefix, &s) {
 		return nil
 	}
-	err = hd.files.rewrite(ctx, segmentName(hd.files.prefix, s.last), journal, b.writes)
+	err = hd.files.rewrite(ctx, segmentName(hd.files.prefix, s.last), j.source(), b.writes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	if err != nil || !b.isComplete {
+	if err != nil || !isWhole {
 		return err
 	}
 	hd.synced = max(s.synced, b.end)
 	if b.trimmed.pos > hd.readableStart().pos && b.trimmed.pos <= hd.synced {
 		hd.trimmed = b.trimmed
 	}
-	if err := hd.save(ctx); err != nil {
+	if s.journaled || b.trimmed != (cursor{}) { // otherwise the next roster frees all logs at once
+		if err := hd.save(ctx); err != nil {
+			return err
+		}
+	}
+	hd.outdateSeal()
+	if err := hd.seal(ctx); err != nil {
 		return err
 	}
-	return hd.seal(ctx)
+	j.unlist(hd.files.prefix)
+	return nil
 }
 
 // rewrite copies the frames of a backlog into their segment. It also writes what that file seems to have, because its

@@ -45,25 +45,33 @@ func (d *demand) sizeForAllBut(exceptions int) int64 {
 	return 0
 }
 
-// noteWrite counts a small write of a log, and reports whether the journal pays for it. offeredAt is the log's memory of
-// its previous write, and concurrent is the number of logs that are storing one.
-func (j *journal) noteWrite(disk *room.Disk, offeredAt *int64, bytes, concurrent int) (pays bool) {
+// pace is what a log remembers of its last small write.
+type pace struct {
+	// offeredAt is [demand.offered] after that write.
+	offeredAt int64
+	wasRare   bool
+}
+
+// noteWrite counts a small write of a log, and reports whether the journal pays for it. concurrent is the number of logs
+// that are storing one. A single rare write pays, because it may be the first of a burst.
+func (j *journal) noteWrite(disk *room.Disk, last *pace, bytes, concurrent int) (pays bool) {
 	d := &j.demand
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.offered += int64(bytes) + j.block/int64(max(concurrent, j.minConcurrent)) // commits are padded to whole blocks
-	distance := d.offered - *offeredAt
-	*offeredAt = d.offered
-
-	couldPay := concurrent >= j.minConcurrent && distance*j.minWritesPerLap <= j.maxSize
-	if couldPay {
+	distance := d.offered - last.offeredAt
+	hasCompany := concurrent >= j.minConcurrent
+	if hasCompany && distance*j.minWritesPerLap <= j.maxSize {
 		d.needs[bits.Len64(uint64(distance*j.writesPerLap))]++
 	}
 	d.writes++
 	if d.writes == j.reviewEvery {
 		j.review(disk)
 	}
-	return couldPay && distance*j.minWritesPerLap <= max(d.wanted, d.present)
+	isRare := distance*j.minWritesPerLap > max(d.wanted, d.present)
+	pays = hasCompany && !(isRare && last.wasRare)
+	*last = pace{d.offered, isRare}
+	return pays
 }
 
 // review is called with the demand's mu.

@@ -98,7 +98,7 @@ func TestPowerCutAtEveryCallWhileTheRingGrowsAndShrinks(t *testing.T) {
 			for ; r.runUntilCut(calls); r = newResizeRun(t, l, calls) {
 				calls++
 			}
-			if !slices.Equal(r.sizes, []int64{smallRing, largeRing / 2, smallRing, largeRing}) {
+			if !slices.Equal(r.sizes, []int64{smallRing, largeRing / 2, largeRing / 4, smallRing, largeRing}) {
 				t.Errorf("the ring had the sizes %v, want it to grow, shrink and grow again", r.sizes)
 			}
 		})
@@ -115,12 +115,7 @@ func TestSecondJournalKeepsAQuietLogsEvent(t *testing.T) {
 			for step := range busySteps {
 				must(t, r.step(step))
 			}
-			for _, l := range r.logs {
-				l.UseJournal(nil)
-				_, err := l.Settle(t.Context(), 0)
-				must(t, err)
-				l.UseJournal(r.owner)
-			}
+			must(t, r.owner.passTime(t.Context(), r.logs[:]))
 			if phase := r.logs[0].sharing.journal.phase; phase != journalAbsent {
 				t.Fatalf("the first journal is still in phase %d", phase)
 			}
@@ -207,7 +202,7 @@ func TestLapsNeverOverwriteAPinnedCommit(t *testing.T) {
 // These are the real sizes.
 func TestRingFollowsTheLoad(t *testing.T) {
 	j := newJournal(InDirectory("events").(*store).journal, goroutines{}, nil)
-	offeredAt := make([]int64, 100_000)
+	paces := make([]pace, 100_000)
 	for _, row := range []struct {
 		what                    string
 		logs, bytes, concurrent int
@@ -226,9 +221,9 @@ func TestRingFollowsTheLoad(t *testing.T) {
 		pays := false
 		for i := range 3*row.logs + 5000 {
 			if row.rareEvery > 0 && i%row.rareEvery == 0 {
-				j.noteWrite(nil, &offeredAt[row.logs+i/row.rareEvery%100], row.bytes, row.concurrent)
+				j.noteWrite(nil, &paces[row.logs+i/row.rareEvery%100], row.bytes, row.concurrent)
 			}
-			pays = j.noteWrite(nil, &offeredAt[i%row.logs], row.bytes, row.concurrent)
+			pays = j.noteWrite(nil, &paces[i%row.logs], row.bytes, row.concurrent)
 		}
 		if got := j.wantedSize() >> 20; got != row.wantMiB || pays != row.pays {
 			t.Errorf("%s: the ring wants %d MiB and pays: %t, want %d and %t", row.what, got, pays, row.wantMiB, row.pays)
@@ -265,14 +260,10 @@ func TestGrownRingIsNeitherWrittenInAdvanceNorKeptWhenIdle(t *testing.T) {
 	logs := crowd(t, host, logCount, rounds)
 	info, err := os.Stat(file)
 	must(t, err)
-	if info.Size() < 64<<20 || writes > logCount*rounds {
+	if info.Size() < 64<<20 || writes > logCount*rounds+20 { // the header changes with the size
 		t.Errorf("the journal has %d bytes after %d writes", info.Size(), writes)
 	}
-	for _, l := range logs {
-		l.UseJournal(nil)
-		_, err := l.Settle(t.Context(), 0)
-		must(t, err)
-	}
+	must(t, logs[0].sharing.owner.(*tally).passTime(t.Context(), logs))
 	if found, _ := exists(file); found {
 		t.Error("the idle logs have left a large journal")
 	}
@@ -305,7 +296,7 @@ func TestReplayDoesNotHoldTheRingInMemory(t *testing.T) {
 
 // After a failed sync the cache may forget bytes that it has shown before.
 func TestJournalThatChangesDuringItsReplayIsReadAgain(t *testing.T) {
-	d := journaledDisk(t)
+	d := flaggedDisk(t)
 	s, first := d.boot(), topic.Key{Topic: testKey.Topic, TopicID: testKey.TopicID}
 	s.journal.keptBytes = 0
 	d.isFull = true

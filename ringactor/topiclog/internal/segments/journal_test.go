@@ -33,9 +33,14 @@ func openShared(t testing.TB, s storage.Storage, host topic.Host, count int, fir
 	return logs
 }
 
-// journaledDisk has lost its power. Logs 0 and 1 have four events, of which only the first is in their files. Log 2 was cut back to two, and has left it.
-func journaledDisk(t testing.TB) *testDisk {
-	d, owner := newTestDisk(lost, 0), &tally{}
+// journaledDisk has lost its power. Logs 0 and 1 have four events, none of which is in their files. Log 2 was cut back to two, and has left it.
+func journaledDisk(t testing.TB) *testDisk { return diskWithJournal(t, &tally{}) }
+
+// flaggedDisk is such a disk without a roster. Setting the flags has synced the first event of each log.
+func flaggedDisk(t testing.TB) *testDisk { return diskWithJournal(t, &tally{lacksRoster: true}) }
+
+func diskWithJournal(t testing.TB, owner *tally) *testDisk {
+	d := newTestDisk(lost, 0)
 	logs := openShared(t, d.boot(), topic.Host{}, 3, 1, owner)
 	for range 4 {
 		for _, l := range logs {
@@ -60,7 +65,8 @@ func describeLogs(t testing.TB, s storage.Storage, host topic.Host) string {
 
 func TestGoldenJournalIsReplayed(t *testing.T) {
 	checkGoldenReplay(t, journalMagic, wholeLogs) // its states have no magic of their own for the journal
-	checkGoldenJournal(t, headMagic3, journaledDisk(t), wholeLogs)
+	checkGoldenJournal(t, headMagic3, flaggedDisk(t), wholeLogs)
+	checkGoldenJournal(t, rosterMagic, journaledDisk(t), wholeLogs)
 }
 
 func checkGoldenJournal(t *testing.T, magic string, d *testDisk, wantLogs string) {
@@ -86,7 +92,7 @@ func checkGoldenReplay(t *testing.T, magic, wantLogs string) {
 }
 
 func TestOnlyLogsThatRelyOnTheJournalHaveVersion3(t *testing.T) {
-	d := journaledDisk(t)
+	d := flaggedDisk(t)
 	version3 := func() (heads int) {
 		for name, f := range d.files {
 			if strings.HasSuffix(name, headSuffix) && bytes.HasPrefix(f.visible, []byte(headMagic3)) {
@@ -122,7 +128,7 @@ func TestHarmToTheJournalCostsOnlyTheEndsOfItsMembers(t *testing.T) {
 		}, "1:0-4 12: 3:0-2"},
 	} {
 		for _, keptBytes := range []int64{0, 1 << 20} {
-			d := journaledDisk(t)
+			d := flaggedDisk(t)
 			tc.harm(d)
 			for range 2 {
 				s := d.boot()
@@ -146,11 +152,12 @@ func checkDamagedJournal(t *testing.T, d *testDisk) {
 }
 
 func TestDamageToAnyByteOfTheJournalIsFound(t *testing.T) {
-	whole := journaledDisk(t)
-	for at := 0; at < 13*256; at += await.ScaleLong(37, 1) {
-		d := whole.clone()
-		d.flip(journalName, at)
-		checkDamagedJournal(t, d)
+	for _, whole := range []*testDisk{journaledDisk(t), flaggedDisk(t)} {
+		for at := 0; at < 13*256; at += await.ScaleLong(37, 1) {
+			d := whole.clone()
+			d.flip(journalName, at)
+			checkDamagedJournal(t, d)
+		}
 	}
 }
 
@@ -217,9 +224,9 @@ func TestLogsSyncThemselvesWithoutRoomForAJournal(t *testing.T) {
 }
 
 func TestOldJournalChangesNothing(t *testing.T) {
-	d := journaledDisk(t)
+	d := flaggedDisk(t)
 	old := slices.Clone(d.files[journalName].visible)
-	l := openShared(t, d.boot(), topic.Host{}, 1, 11, &tally{})[0]
+	l := openShared(t, d.boot(), topic.Host{}, 1, 11, &tally{lacksRoster: true})[0]
 	must(t, l.TruncateEnd(t.Context(), topic.Position{Epoch: 1, Offset: 1}))
 	fill(t, l, 2, 1, 30)
 	d.crash()
@@ -341,16 +348,6 @@ func TestJournalAddsNoSyncs(t *testing.T) {
 	}
 }
 
-// A producer reaches each of many partitions only a few times a second, so every write before the join slows a burst.
-func TestBusyLogJoinsWithItsThirdWrite(t *testing.T) {
-	s := sharing{files: &logFiles{}, journal: newJournal(InDirectory("events").(*store).journal, goroutines{}, nil)}
-	for i, want := range []bool{false, false, true} {
-		if got := s.wantsJournal(16); got != want {
-			t.Errorf("write %d wants the journal: %v, want %v", i+1, got, want)
-		}
-	}
-}
-
 func TestDeletedFilesAreNoticedWithAJournal(t *testing.T) {
 	host, s := topic.Host{Node: 1, DataDir: t.TempDir()}, InDirectory("events").(*store)
 	s.journal = OnDisk(nil).(*store).journal
@@ -364,7 +361,7 @@ func TestDeletedFilesAreNoticedWithAJournal(t *testing.T) {
 	must(t, logs[0].Append(t.Context(), []storage.Batch{batchAt(2, 20)}))
 	expectError(t, logs[0].Sync(t.Context()), "was deleted")
 	must(t, os.Remove(logs[1].files.volume.describe(journalName)))
-	if fill(t, logs[1], 1, 1, 20); logs[1].head.journaled {
+	if fill(t, logs[1], 1, 1, 20); logs[1].sharing.isMember() {
 		t.Error("the log relies on a journal that was deleted")
 	}
 }

@@ -15,9 +15,9 @@ func endOf(offset uint64) topic.Position { return new(batchAt(offset-1, 0)).End(
 
 // lingeringDisk has lost its power. Each log had four events. Log 0 has noted a trim of two only in the journal, log 1 has
 // noted one of all four in its state, and log 2 was cut back to two.
-func lingeringDisk(t testing.TB) *testDisk {
+func lingeringDisk(t testing.TB, owner *tally) *testDisk {
 	d := newTestDisk(lost, 0)
-	logs := openShared(t, d.boot(), topic.Host{}, 3, 1, &tally{})
+	logs := openShared(t, d.boot(), topic.Host{}, 3, 1, owner)
 	for _, l := range logs {
 		l.Attach(nil)
 		for range 4 {
@@ -33,7 +33,8 @@ func lingeringDisk(t testing.TB) *testDisk {
 }
 
 func TestGoldenTrimsOutlastAPowerFailure(t *testing.T) {
-	checkGoldenJournal(t, headMagic4, lingeringDisk(t), "1:2-4 2: 3:0-2")
+	checkGoldenJournal(t, headMagic4, lingeringDisk(t, &tally{lacksRoster: true}), "1:2-4 2: 3:0-2")
+	checkGoldenJournal(t, headMagic6, lingeringDisk(t, &tally{}), "1:2-4 2: 3:0-2")
 }
 
 func TestLingeringTrimOfAMemberTakesOneSharedSync(t *testing.T) {

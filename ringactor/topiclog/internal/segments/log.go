@@ -131,7 +131,7 @@ func (l *log) sealSoon(ctx context.Context) error {
 	if l.head.unsealed && !l.sealDue {
 		l.sealDue = true
 		delay := sealDelay
-		if l.head.journaled {
+		if l.sharing.isMember() {
 			delay = memberSealDelay
 		}
 		l.options.later(delay, func() {
@@ -224,7 +224,7 @@ func (l *log) Settle(ctx context.Context, safe uint64) (status Status, _ error) 
 			return err
 		}
 		status.Syncs = l.files.takeSyncs()
-		status.Journaled = l.head.journaled
+		status.Journaled = l.sharing.isMember()
 		status.LostJournal = l.sharing.takeLoss()
 		return l.gaps.save(ctx)
 	})
@@ -258,8 +258,8 @@ func (l *log) Close() error {
 	ctx := context.Background()
 	_ = l.use(func() error { // after a failure, the next Open only has more to replay and to read
 		l.err = errClosed
-		if l.head.journaled {
-			if err := l.appender.leaveJournal(ctx); err != nil {
+		if l.sharing.isMember() {
+			if err := l.appender.checkpoint(ctx); err != nil {
 				return err
 			}
 		} else if !l.sealDue {

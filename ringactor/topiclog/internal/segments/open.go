@@ -44,7 +44,7 @@ func (rc *recovery) open(ctx context.Context, key topic.Key, newID topic.ID, see
 	case err != nil:
 		return false, err
 	case rc.head.id != 0:
-		rc.sharing.wasLost = rc.head.journaled // a complete replay would have cleared the flag
+		rc.sharing.wasLost = rc.sharing.journal.hasLostEnd(rc.files.prefix, &rc.head.state)
 		return false, rc.recover(ctx, newID, isHeadless || rc.sharing.wasLost)
 	}
 	if err := rc.head.clear(ctx, found, seen); err != nil {
@@ -158,6 +158,7 @@ func (rc *recovery) settleEnd(ctx context.Context, newID topic.ID, found scanned
 	}
 	if isLost {
 		rc.head.id = newID
+		rc.head.mark = rosterMark{} // it may be that of a lost roster
 		if tail.end == rc.head.start.end {
 			tail.pos = max(tail.pos, rc.head.synced)
 			rc.frames.moveTail(tail, tail)

@@ -25,7 +25,8 @@ type state struct {
 	// The events below the offset safe were acknowledged. It may lag, and a seal may change it.
 	safe uint64
 	memo extent
-	// journaled means that the last segment may lack synced frames until the journal has been replayed.
+	// journaled means that the last segment may lack synced frames until the journal has been replayed. It takes the
+	// place of the mark while the cluster may still go back to a release that knows no roster.
 	journaled bool
 	// isVersion3 gives a journaled state a magic of its own, with the fields of version 2. Only release 0.9 has stored
 	// such a state without it.
@@ -35,6 +36,8 @@ type state struct {
 	trimmed cursor
 	// floor is zero unless readers begin inside the first batch (floor.go). Such a state has version 5.
 	floor topic.Position
+	// mark is zero unless the log may rely on the journal without the flag journaled. Such a state has version 6.
+	mark rosterMark
 	landmarks
 }
 

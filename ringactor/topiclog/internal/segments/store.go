@@ -204,6 +204,7 @@ func (s *store) Open(ctx context.Context, host topic.Host, key topic.Key, newID 
 		return nil, errors.Join(err, l.files.setAside, l.files.close())
 	}
 	l.files.closeIdle(ctx, l.segments.active().name)
+	l.sharing.journal.unlist(l.files.prefix)
 	l.sharing.journal.onOpen(&l.sharing)
 	return l, nil
 }
@@ -217,6 +218,7 @@ func (s *store) Drop(ctx context.Context, host topic.Host, key topic.Key) error 
 	if err := errors.Join(l.head.drop(ctx, s.see(host, key)), l.files.close()); err != nil {
 		return err
 	}
+	l.sharing.journal.unlist(l.files.prefix)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.seen, hostedKey{host, key})
