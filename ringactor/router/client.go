@@ -123,10 +123,13 @@ func askRouter(ctx context.Context, as *actor.ActorSystem, q *request) (proto.Me
 	if q.timeout <= 0 || ctx.Err() != nil {
 		return nil, fmt.Errorf("%w: the request to %s/%s was not sent: %w", partition.ErrUnavailable, q.kind, q.key, cmp.Or(ctx.Err(), context.DeadlineExceeded))
 	}
-	router := as.NewLocalPID(actors.NameRouter)
-	res, err := live.Ask(ctx, as, router, q)
+	to := lanesOf(as).entrance
+	if to == nil {
+		to = as.NewLocalPID(actors.NameRouter)
+	}
+	res, err := live.Ask(ctx, as, to, q)
 	if errors.Is(err, context.Canceled) {
-		as.Root.Send(router, &cancelled{q})
+		as.Root.Send(as.NewLocalPID(actors.NameRouter), &cancelled{q})
 	}
 	switch {
 	case errors.Is(err, actors.ErrDeadLetter):

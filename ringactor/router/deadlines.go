@@ -57,6 +57,7 @@ func (*cancelled) IgnoreDeadLetterLogging() {}
 
 // onCancelled gives a request up, so that it is not sent from now on.
 func (r *router) onCancelled(ctx actor.Context, q *request) {
+	q.isCancelled = true
 	if q.waiter != nil {
 		r.endWait(ctx, q.waiter, nil)
 	}

@@ -24,6 +24,7 @@ type kindRoute struct {
 	layout     keymap.Kind    // of kind
 	usage      Limit
 	metrics    kindMetrics
+	senders    *layout                // nil while the kind is unknown
 	partitions map[uint32]destination // those that got a request
 	resize     *resize                // nil unless requests wait for the routes from before a resize
 
@@ -41,6 +42,7 @@ func (r *router) route(name string) *kindRoute {
 			k.setKind(r.table.Kind(name))
 		}
 		k.metrics = newKindMetrics(r.metrics.source, k.kind)
+		k.publishLayout()
 	}
 	return k
 }
@@ -91,6 +93,8 @@ func (k *kindRoute) destination(q *request) (destination, *partition.Failed) {
 		return nil, failed(partition.CodeInvalid, "kind %q is a replicated state machine, whose keys take no messages: use ringactor.Apply and ringactor.Read", k.name)
 	case !isMachine && q.operation != message:
 		return nil, failed(partition.CodeInvalid, "the keys of kind %q are %s, which take messages only: use ringactor.Request, also to read", k.name, k.sortOfActors())
+	case len(q.more) > 0 && !k.kind.GetType().IsOrdinary():
+		return nil, q.unanswered(fmt.Sprintf("kind %q was deleted", k.name))
 	case len(q.id) > 0 && k.kind.GetType().IsOrdinary():
 		return nil, failed(partition.CodeInvalid, "the keys of kind %q are ordinary actors, which remember no request ids: send the request without one", k.name)
 	case q.headers.Bytes() > protocol.MaxHeaderBytes && k.kind.GetType().IsOrdinary():
@@ -239,6 +243,7 @@ func (k *kindRoute) update(ctx actor.Context, kind *metadata.Kind) {
 	if k.kind.GetId() == kind.GetId() {
 		before, isResized := k.layout, k.kind.GetResizedAt() != kind.GetResizedAt()
 		k.setKind(kind)
+		k.publishLayout()
 		if isResized || k.resize != nil {
 			k.beginResize(ctx)
 			return
@@ -255,6 +260,7 @@ func (k *kindRoute) update(ctx actor.Context, kind *metadata.Kind) {
 	k.resize = nil
 	k.setKind(kind)
 	k.metrics = newKindMetrics(k.r.metrics.source, kind)
+	k.publishLayout()
 	for _, q := range k.open() {
 		k.reroute(ctx, q, fmt.Sprintf("kind %q was deleted", k.name))
 	}
@@ -281,6 +287,7 @@ func (k *kindRoute) dropRepaired(ctx actor.Context) {
 func (r *router) dropRoute(group string) {
 	if p := r.groups[group]; p != nil {
 		p.open, p.next = nil, 0
+		p.withdrawLanes()
 		p.protocol.onDropped()
 		delete(r.groups, group)
 	}

@@ -56,18 +56,31 @@ func newKindMetrics(m actors.Metrics, kind *metadata.Kind) kindMetrics {
 }
 
 func (k *kindMetrics) observe(latency time.Duration, answer proto.Message) {
-	code := partition.CodeUnspecified
-	switch failure := answer.(type) {
-	case *partition.Failed:
-		code = failure.GetCode()
-	case *consensus.Failed:
-		code = codeOf(failure)
-	}
-	k.count(code)
+	k.count(outcomeOf(answer))
 	k.latency.Observe(latency.Seconds())
 }
 
-func (k *kindMetrics) count(code partition.Code) {
+// observeSends is observe for some sends that were delivered.
+func (k *kindMetrics) observeSends(count uint64, latency time.Duration) {
+	k.counter(partition.CodeUnspecified).Add(count)
+	for range count {
+		k.latency.Observe(latency.Seconds())
+	}
+}
+
+func outcomeOf(answer proto.Message) partition.Code {
+	switch failure := answer.(type) {
+	case *partition.Failed:
+		return failure.GetCode()
+	case *consensus.Failed:
+		return codeOf(failure)
+	}
+	return partition.CodeUnspecified
+}
+
+func (k *kindMetrics) count(code partition.Code) { k.counter(code).Add(1) }
+
+func (k *kindMetrics) counter(code partition.Code) actors.Counter {
 	if _, known := partition.Code_name[int32(code)]; !known {
 		code = partition.CodeUnknownOutcome // from a node of a newer version
 	}
@@ -80,5 +93,5 @@ func (k *kindMetrics) count(code partition.Code) {
 		counter = k.source.Counter("rivven_router_requests_total", "Requests to keys, by kind and outcome.", "kind", k.kind, "outcome", outcome)
 		k.outcomes[code] = counter
 	}
-	counter.Add(1)
+	return counter
 }

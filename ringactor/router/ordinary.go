@@ -53,19 +53,28 @@ func (p *ordinaryRoute) onDropped() { clear(p.delivered) }
 // nextBatch keeps the order of all requests, because the server skips a number that is below one that it has taken.
 func (p *ordinaryRoute) nextBatch(traced *actors.Traces, now time.Duration) (batch []*protocol.Request) {
 	p.fillBatch(now, func(q *request) {
-		if len(batch) > 0 && p.addSend(batch[len(batch)-1], q, now) {
-			return
+		if len(batch) == 0 || !p.addSend(batch[len(batch)-1], q, now) {
+			batch = append(batch, p.ownRequest(q, traced, now))
 		}
-		sent := p.markSent(q, traced, now)
-		sent.Headers = q.headers
-		if q.sender == nil {
-			sent.TimeoutMs = 0
-		} else {
-			sent.DefaultTimeout = q.defaultTimeout
+		send := protocol.FurtherSend{Number: q.number, AgeUs: q.ageUs(now), Key: q.key}
+		for _, value := range q.more {
+			send.Number++
+			send.Value = value
+			batch[len(batch)-1].AddSend(send)
 		}
-		batch = append(batch, sent)
 	})
 	return batch
+}
+
+func (p *ordinaryRoute) ownRequest(q *request, traced *actors.Traces, now time.Duration) *protocol.Request {
+	sent := p.markSent(q, traced, now)
+	sent.Headers = q.headers
+	if q.sender == nil {
+		sent.TimeoutMs = 0
+	} else {
+		sent.DefaultTimeout = q.defaultTimeout
+	}
+	return sent
 }
 
 // addSend puts a small message without a sender into the send before it. It reports false if q needs its own request.
@@ -189,7 +198,12 @@ func (p *ordinaryRoute) onReplies(ctx actor.Context, node uint64, m *protocol.Re
 			if len(p.open) > 0 && p.open[0].number == number {
 				q = p.open[0]
 			}
-			if q != nil && q.ambiguous && q.sentTo == node {
+			switch {
+			case q == nil || !q.ambiguous || q.sentTo != node:
+			case len(q.more) > 0:
+				p.r.endSends(ctx, q, 1, answerOf(reply), now)
+			default:
+				q.leaveSlot()
 				q.answerHeaders = reply.GetHeaders()
 				p.r.finishAt(ctx, q, answerOf(reply), now)
 			}
@@ -218,6 +232,11 @@ func (p *ordinaryRoute) confirm(ctx actor.Context, node, upTo uint64, now time.D
 			return
 		}
 		p.redirects = 0
+		if confirmed := upTo - q.number + 1; confirmed <= uint64(len(q.more)) { // a refusal follows
+			p.r.endSends(ctx, q, int(confirmed), nil, now) //nolint:gosec // it is at most a length
+			return
+		}
+		q.leaveSlot()
 		if q.sender == nil {
 			p.r.finishAt(ctx, q, nil, now)
 			q.recycle()

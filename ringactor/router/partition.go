@@ -43,6 +43,7 @@ type partitionRoute struct {
 	open          []*request
 	next          int
 	inFlightBytes int
+	inFlightMore  int  // the further sends of the runs among them
 	changed       bool // see router.changed
 	overtaken     bool // one before next was not sent, so another stream is needed
 
@@ -50,6 +51,9 @@ type partitionRoute struct {
 	resendAfter      time.Duration
 	roundTrip        time.Duration // to the leader's server, 0 until it is measured
 	redirects        int           // in a row, without an answer in between
+
+	// lanesIn is nil unless senders may have lanes to the actors of this partition.
+	lanesIn *layout
 
 	search leaderSearch
 	relay  relayRoute
@@ -146,7 +150,7 @@ func (p *partitionRoute) send(ctx actor.Context) {
 // fillBatch calls add for the next requests, as far as they fit into one message and into the window.
 func (p *partitionRoute) fillBatch(now time.Duration, add func(*request)) {
 	bytes, maxBytes := 0, p.batchBytes()
-	for ; p.next < len(p.open) && p.next < p.r.low.Int(lowered.RequestsInFlight, maxInFlight); p.next++ {
+	for ; p.next < len(p.open) && p.next+p.inFlightMore < p.r.low.Int(lowered.RequestsInFlight, maxInFlight); p.next++ {
 		q := p.open[p.next]
 		if !p.isToBeSent(q, now) {
 			continue
@@ -186,6 +190,7 @@ func (q *request) ageUs(now time.Duration) uint32 {
 // noteSent records that a request is in the present stream.
 func (p *partitionRoute) noteSent(q *request, now time.Duration) {
 	p.inFlightBytes += q.bytes
+	p.inFlightMore += q.joined
 	if q.stream != 0 {
 		p.r.metrics.resent.Add(1)
 	}
@@ -200,6 +205,7 @@ func (p *partitionRoute) connect(ctx actor.Context, leader *consensus.Peer, term
 	if !p.protocol.mayConnect(term) {
 		return
 	}
+	p.withdrawLanes()
 	if term != p.term {
 		p.protocol.leaveTerm(ctx)
 	}
@@ -217,7 +223,8 @@ func (p *partitionRoute) connect(ctx actor.Context, leader *consensus.Peer, term
 		p.server = ctx.ActorSystem().NewLocalPID(id)
 	}
 	p.stream, p.position = p.r.next(), 0
-	p.next, p.inFlightBytes, p.overtaken = 0, 0, false
+	p.next, p.overtaken = 0, false
+	p.inFlightBytes, p.inFlightMore = 0, 0
 	p.heard = p.r.env.Boot()
 	p.search.rounds = 0
 	p.r.metrics.streams.Add(1)
@@ -264,6 +271,7 @@ func withFirstReply(reply *protocol.Reply) *partition.Failed {
 func (p *partitionRoute) dequeue(ctx actor.Context, answered *request, now time.Duration) {
 	if answered.stream != 0 && answered.stream == p.stream {
 		p.inFlightBytes -= answered.bytes
+		p.inFlightMore -= answered.joined
 	}
 	first := 0
 	for first < len(p.open) && (p.open[first].answered || p.open[first].delivered) {

@@ -22,28 +22,41 @@ func Register(as *actor.ActorSystem) {
 	if first := pubsub.Register(as); !first {
 		return // the resolver of an earlier node finds the new router, too
 	}
-	warned := new(atomic.Bool)
+	warned, lanes := new(atomic.Bool), lanesOf(as)
+	newProcess := func(kind string) *process {
+		return &process{system: as, kind: kind, router: as.NewLocalPID(actors.NameRouter), lanes: lanes, warned: warned}
+	}
+	entrance := newProcess(entranceKind)
+	lanes.entrance = PID(entranceKind, "")
 	as.ProcessRegistry.RegisterAddressResolver(func(pid *actor.PID) (actor.Process, bool) {
-		kind, ok := strings.CutPrefix(pid.Address, actors.KindAddressPrefix)
-		if !ok || kind == "" {
+		switch kind, ok := strings.CutPrefix(pid.Address, actors.KindAddressPrefix); {
+		case !ok || kind == "":
 			return nil, false
+		case pid == lanes.entrance:
+			return entrance, true
+		default:
+			return newProcess(kind), true
 		}
-		return &process{system: as, kind: kind, router: as.NewLocalPID(actors.NameRouter), warned: warned}, true
 	})
 }
+
+// entranceKind is no kind's name. Through its PID, callers outside of actors pass on the requests that they have built.
+const entranceKind = "+"
 
 // process stands for all keys of a kind. PIDs keep it forever, so it looks the router up at each send.
 type process struct {
 	system *actor.ActorSystem
 	kind   string
 	router *actor.PID
+	lanes  *lanes
 	warned *atomic.Bool // the system has logged a watch of a key
 }
 
-// SendUserMessage hands a message to the router. It encodes the message in the sender's turn, which spares the router the work.
+// SendUserMessage hands a message to the router, or to its actor. It encodes the message in the sender's turn, which spares the router the work.
 func (p *process) SendUserMessage(pid *actor.PID, message any) {
 	header, content, sender := actor.UnwrapEnvelope(message)
-	switch content.(type) {
+	hasHeaders := header != nil && header.Length() > 0
+	switch m := content.(type) {
 	case *actor.DeadLetterResponse:
 		return // a key's handler gets only messages of the application
 	case *actor.PoisonPill:
@@ -54,31 +67,98 @@ func (p *process) SendUserMessage(pid *actor.PID, message any) {
 			p.system.Root.Send(sender, &actor.Touched{Who: PID(p.kind, pid.Id)})
 		}
 		return
-	}
-	forwarded, failure := forRouter(p.kind, pid.Id, content)
-	if failure != nil {
-		if sender != nil {
-			p.system.Root.Send(sender, failure)
-		} else {
-			deadletters.Publish(p.system, p.kind, pid.Id, content, failure)
+	case *request: // its headers are only those of its trace
+		if !p.enter(m, sender, message, !hasHeaders) {
+			p.system.DeadLetter.SendUserMessage(p.router, message)
 		}
 		return
 	}
-	router, ok := p.system.ProcessRegistry.GetLocal(actors.NameRouter)
-	switch {
-	case ok && sender == nil && (header == nil || header.Length() == 0):
-		router.SendUserMessage(p.router, forwarded)
-	case ok:
-		envelope := &actor.MessageEnvelope{Message: forwarded, Sender: sender}
-		if q, isRequest := forwarded.(*request); isRequest {
-			q.headers = protocol.PackHeaders(header)
-			q.headers.AddTo(envelope) // the router finds the trace there
+	if sender == nil && !hasHeaders && !isForRouter(content) {
+		p.send(pid, content)
+		return
+	}
+
+	forwarded, failure := forRouter(p.kind, pid.Id, content)
+	if failure != nil {
+		p.fail(pid, content, sender, failure)
+		return
+	}
+	envelope := &actor.MessageEnvelope{Message: forwarded, Sender: sender}
+	q, isRequest := forwarded.(*request)
+	if isRequest {
+		q.headers = protocol.PackHeaders(header)
+		q.headers.AddTo(envelope) // the router finds the trace there
+	}
+	if isRequest && !p.enter(q, sender, envelope, !hasHeaders) || !isRequest && !p.forward(envelope) {
+		p.fail(pid, content, sender, p.notRunning(pid))
+	}
+}
+
+// send takes the quickest way for a message without a sender or headers: the actor's lane, a run that waits for the
+// router, or a request of its own.
+func (p *process) send(pid *actor.PID, content any) {
+	packed, failure := encodeFor(p.kind, pid.Id, content)
+	if failure != nil {
+		p.fail(pid, content, nil, failure)
+		return
+	}
+	if l := p.lanes.layoutOf(p.kind); l.allowsShortcuts() {
+		s, index := l.slotOf(pid.Id)
+		if lane := p.lanes.laneAt(s, index, pid.Id); lane != nil && lane.Post(pid.Id, packed, nil) || s.joinRun(pid.Id, packed) {
+			return
 		}
-		router.SendUserMessage(p.router, envelope)
-	case sender != nil:
-		p.system.Root.Send(sender, p.notRunning(pid))
-	default:
-		deadletters.Publish(p.system, p.kind, pid.Id, content, p.notRunning(pid))
+	}
+	q := newPacked(p.kind, pid.Id, packed)
+	if !p.enqueue(q, q, len(packed.GetValue()) <= protocol.MaxFurtherSend) {
+		p.fail(pid, content, nil, p.notRunning(pid))
+	}
+}
+
+// enter passes a request on, whose envelope is for the router. It reports false if no router runs.
+func (p *process) enter(q *request, sender *actor.PID, envelope any, isPlain bool) bool {
+	switch {
+	case q.operation != message || q.ofRuntime != nil:
+		return p.forward(envelope)
+	case isPlain && sender != nil && p.lanes.postRequest(q, sender):
+		return true
+	}
+	return p.enqueue(q, envelope, false)
+}
+
+// enqueue gives the router a message to a key, after which no send joins an earlier run. It reports false if no router
+// runs.
+func (p *process) enqueue(q *request, envelope any, beginsRun bool) bool {
+	l, s := p.lanes.count(q.kind, q.key)
+	q.slot = s
+	if l.isOrdinary {
+		// Under the lock, no sender can join a run that isn't in the router's mailbox yet, or that precedes its own request.
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.run = nil
+	}
+	if !p.forward(envelope) {
+		q.leaveSlot()
+		return false
+	}
+	if l.isOrdinary && beginsRun {
+		s.run = q
+	}
+	return true
+}
+
+func (p *process) forward(message any) (isRunning bool) {
+	router, isRunning := p.system.ProcessRegistry.GetLocal(actors.NameRouter)
+	if isRunning {
+		router.SendUserMessage(p.router, message)
+	}
+	return isRunning
+}
+
+func (p *process) fail(pid *actor.PID, content any, sender *actor.PID, failure *partition.Failed) {
+	if sender != nil {
+		p.system.Root.Send(sender, failure)
+	} else {
+		deadletters.Publish(p.system, p.kind, pid.Id, content, failure)
 	}
 }
 
@@ -103,10 +183,5 @@ func (p *process) SendSystemMessage(pid *actor.PID, message any) {
 func (p *process) Stop(pid *actor.PID) { p.refuseStop(pid, &actor.Stop{}, nil) }
 
 func (p *process) refuseStop(pid *actor.PID, message any, sender *actor.PID) {
-	failure := failed(partition.CodeInvalid, "a key can't be stopped: send its actor a message on which it stops itself")
-	if sender != nil {
-		p.system.Root.Send(sender, failure)
-	} else {
-		deadletters.Publish(p.system, p.kind, pid.Id, message, failure)
-	}
+	p.fail(pid, message, sender, failed(partition.CodeInvalid, "a key can't be stopped: send its actor a message on which it stops itself"))
 }

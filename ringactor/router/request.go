@@ -55,6 +55,14 @@ type request struct {
 	principal        string
 	headers          protocol.Headers // only ordinary actors get them
 
+	// slot counts a message to a key until the key's server has it. It is nil for other requests.
+	slot *slot
+	// more has the sends of a run that follow content, with the next numbers. joined is how many it has had at first.
+	more   [][]byte
+	joined int
+	// viaLane is set for a request that a lane has taken. The router gets it only if the answer takes long.
+	viaLane *layout
+
 	// The rest belongs to the router.
 	deadlinePlace
 
@@ -68,6 +76,8 @@ type request struct {
 	deadline time.Duration
 	class    loadshedding.Class
 	answered bool
+	// isCancelled is set if the caller has given a request from a lane up before the router has adopted it.
+	isCancelled bool
 	// ambiguous is true if the request may have taken effect, although there is no answer.
 	ambiguous bool
 	// rerouted is true if it was accepted for a partition that a resize has replaced.
@@ -114,16 +124,24 @@ type destination interface {
 
 // newMessage encodes a message to a key. It returns the failure to answer with if that isn't possible.
 func newMessage(kind, key string, content any) (*request, *partition.Failed) {
-	if failure := checkKey(kind, key); failure != nil {
-		return nil, failure
-	}
-	packed, failure := encode(kind, content)
+	packed, failure := encodeFor(kind, key, content)
 	if failure != nil {
 		return nil, failure
 	}
+	return newPacked(kind, key, packed), nil
+}
+
+func newPacked(kind, key string, packed *anypb.Any) *request {
 	q, _ := spareRequests.Get().(*request)
 	q.kind, q.key, q.content = kind, key, packed
-	return q, nil
+	return q
+}
+
+func encodeFor(kind, key string, content any) (*anypb.Any, *partition.Failed) {
+	if failure := checkKey(kind, key); failure != nil {
+		return nil, failure
+	}
+	return encode(kind, content)
 }
 
 // spareRequests has zeroed requests. Without it, they are over a third of the memory that a send allocates.
@@ -167,6 +185,11 @@ func failed(code partition.Code, format string, args ...any) *partition.Failed {
 
 // Undelivered is called if the router has stopped before it got a request without a sender.
 func (q *request) Undelivered(system *actor.ActorSystem) {
+	q.slot.endRun(q)
+	q.leaveSlot()
+	for ; len(q.more) > 0; q.skip(1) {
+		q.publishDeadLetter(system, q.unanswered("the node is stopping"))
+	}
 	q.publishDeadLetter(system, q.unanswered("the node is stopping"))
 }
 

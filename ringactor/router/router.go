@@ -18,6 +18,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/testhooks/boundary"
 	"github.com/hupe1980/rivven-cluster/internal/testhooks/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/durable/fronts/watch"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/ordinary"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/ordinary/pubsub"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/router/internal/relaypb"
@@ -36,6 +37,7 @@ type router struct {
 	tracer  actors.Tracer
 
 	*memory
+	lanes  *lanes
 	kinds  map[string]*kindRoute
 	groups map[string]*partitionRoute // of kinds with actors, by the name of the group
 	// handedOver has the delivered requests that a successor of their server may answer, by number.
@@ -95,16 +97,26 @@ func (r *router) Receive(ctx actor.Context) {
 		r.env, r.metrics, r.tracer = sys.Env(), newInstruments(sys.Metrics()), sys.Tracer()
 		r.low = lowered.Of(sys.ActorSystem)
 		r.rand = r.env.Rand("router")
+		r.lanes = lanesOf(sys.ActorSystem)
+		r.lanes.isShut.Store(r.draining)
 		ctx.Request(ctx.ActorSystem().NewLocalPID(actors.NameRemote), &actors.SubscribePeers{})
-	case *actor.Stopping, *actor.Restarting:
+	case *actor.Stopping:
+		r.stop(ctx)
+		r.lanes.reset()
+	case *actor.Restarting:
 		r.stop(ctx)
 
 	case *request:
 		m.sender, m.trace = ctx.Sender(), cmp.Or(actors.TraceOf(ctx), m.trace)
+		m.slot.endRun(m)
 		if m.ofRuntime == nil { // the others come from leaders, and would move with them
-			r.calls++
+			r.calls += vitals.Calls(1 + len(m.more))
 		}
-		r.accept(ctx, m)
+		r.acceptRun(ctx, m)
+	case *ordinary.LaneReport:
+		r.onLaneReport(ctx, m)
+	case *laneRequestEnded:
+		r.reportDrained(ctx)
 	case *vitals.TakeCalls:
 		ctx.Respond(r.calls)
 		r.calls = 0
@@ -122,6 +134,7 @@ func (r *router) Receive(ctx actor.Context) {
 		r.onCancelled(ctx, m.request)
 	case *Drain:
 		r.draining = true
+		r.lanes.isShut.Store(true)
 		r.drainer = ctx.Sender()
 		r.endWaits(ctx)
 		r.reportDrained(ctx)
@@ -211,28 +224,47 @@ func (r *router) leaderLost(ctx actor.Context, node uint64) {
 
 // accept takes a request of this node.
 func (r *router) accept(ctx actor.Context, q *request) {
-	if q.timeout <= 0 {
-		q.timeout, q.defaultTimeout = DefaultTimeout, true
-	}
 	q.number = r.next()
-	q.arrived = r.env.Boot()
-	q.deadline = q.arrived + min(q.timeout, maxTimeout)
-	q.class = loadshedding.ClassOf(q.timeout)
-	q.bytes = len(q.content.GetValue()) + len(q.key) + len(q.id) + len(q.trace.Baggage()) + len(q.principal)
-	q.bytes += min(q.headers.Bytes(), protocol.MaxHeaderBytes) // a durable kind ignores more, and others refuse them
+	r.used += uint64(q.joined) //nolint:gosec // it is a count
+	q.setDeadline(r.env.Boot())
+	q.measure()
 	q.route = r.route(q.kind)
 	if over := r.overLimit(q); over != nil {
+		q.leaveSlot()
 		q.route.metrics.count(over.GetCode())
 		r.respond(ctx, q, over)
 		q.route.forgetUnused()
 		return
 	}
+	r.track(ctx, q)
+	q.route.accept(ctx, q)
+}
+
+func (q *request) setDeadline(now time.Duration) {
+	if q.timeout <= 0 {
+		q.timeout, q.defaultTimeout = DefaultTimeout, true
+	}
+	q.arrived = now
+	q.deadline = now + min(q.timeout, maxTimeout)
+}
+
+// measure sets what the limits go by.
+func (q *request) measure() {
+	q.class = loadshedding.ClassOf(cmp.Or(q.timeout, DefaultTimeout))
+	q.bytes = len(q.content.GetValue()) + len(q.key) + len(q.id) + len(q.trace.Baggage()) + len(q.principal)
+	q.bytes += min(q.headers.Bytes(), protocol.MaxHeaderBytes) // a durable kind ignores more, and others refuse them
+	for _, value := range q.more {
+		q.bytes += len(value) + len(q.key)
+	}
+}
+
+// track counts a request towards the limits, and keeps its deadline.
+func (r *router) track(ctx actor.Context, q *request) {
 	r.usage.add(q)
 	r.reportUsage()
 	r.byClass[q.class].add(q)
 	q.route.usage.add(q)
 	r.deadlines.add(ctx, q)
-	q.route.accept(ctx, q)
 }
 
 // overLimit returns the answer to a request for which there is no room or no time.
@@ -263,6 +295,14 @@ func (r *router) finish(ctx actor.Context, q *request, answer proto.Message) {
 
 // finishAt is finish for a caller that knows the time. The answer may be nil if the request has no sender.
 func (r *router) finishAt(ctx actor.Context, q *request, answer proto.Message, now time.Duration) {
+	if q.slot != nil && q.ambiguous { // its server may still be about to deliver it
+		q.route.withdrawLane(q.key)
+	}
+	q.leaveSlot()
+	if q.viaLane != nil {
+		r.lanes.open.Add(-1)
+	}
+	r.endSends(ctx, q, len(q.more), answer, now)
 	r.deadlines.queue.remove(q)
 	if q.delivered {
 		delete(r.handedOver, q.number)
@@ -289,24 +329,30 @@ func (r *router) finishAt(ctx actor.Context, q *request, answer proto.Message, n
 }
 
 func (r *router) reportDrained(ctx actor.Context) {
-	if r.drainer != nil && r.usage.Requests == 0 {
+	if r.drainer != nil && r.usage.Requests == 0 && r.lanes.open.Load() == 0 {
 		ctx.Send(r.drainer, &Drain{})
 		r.drainer = nil
 	}
 }
 
 func (r *router) respond(ctx actor.Context, q *request, answer proto.Message) {
-	if q.sender != nil && len(q.answerHeaders) > 0 {
-		envelope := &actor.MessageEnvelope{Message: answer}
-		q.answerHeaders.AddTo(envelope)
-		ctx.Send(q.sender, envelope)
-	} else if q.sender != nil {
-		ctx.Send(q.sender, answer)
+	if q.sender != nil {
+		ctx.Send(q.sender, withHeaders(answer, q.answerHeaders))
 	} else if failure, _ := answer.(*partition.Failed); failure.GetCode() == partition.CodePanicked {
 		boundary.TestOf(ctx.ActorSystem()).Panicked(boundary.Panic{Actor: boundary.Actor{Kind: q.kind, Key: q.key}, Text: failure.GetMessage()})
 	} else if failure != nil {
 		q.publishDeadLetter(ctx.ActorSystem(), failure)
 	}
+}
+
+// withHeaders returns an answer as it is sent to its caller.
+func withHeaders(answer proto.Message, headers protocol.Headers) any {
+	if len(headers) == 0 {
+		return answer
+	}
+	envelope := &actor.MessageEnvelope{Message: answer}
+	headers.AddTo(envelope)
+	return envelope
 }
 
 // scheduleSend sends the requests of a partition after the messages that are in the mailbox now.
@@ -336,6 +382,10 @@ func (r *router) reportUsage() {
 
 // stop answers all requests that wait.
 func (r *router) stop(ctx actor.Context) {
+	r.lanes.isShut.Store(true)
+	for _, p := range r.groups { //nolint:determinism // the order doesn't matter
+		p.withdrawLanes()
+	}
 	r.endWaits(ctx)
 	for _, q := range r.deadlines.all() {
 		r.fail(ctx, q, "the node is stopping")
@@ -358,10 +408,10 @@ func (q *request) unanswered(reason string) *partition.Failed {
 	return failed(partition.CodeUnavailable, "the request to %s/%s had no effect: %s", q.kind, q.key, reason)
 }
 
-func (l *Limit) add(q *request)    { l.Requests, l.Bytes = l.Requests+1, l.Bytes+q.bytes }
-func (l *Limit) remove(q *request) { l.Requests, l.Bytes = l.Requests-1, l.Bytes-q.bytes }
+func (l *Limit) add(q *request)    { l.Requests, l.Bytes = l.Requests+1+q.joined, l.Bytes+q.bytes }
+func (l *Limit) remove(q *request) { l.Requests, l.Bytes = l.Requests-1-q.joined, l.Bytes-q.bytes }
 
 // exceeds reports whether a request doesn't fit below a limit.
 func (l *Limit) exceeds(most Limit, q *request) bool {
-	return l.Requests+1 > most.Requests || l.Bytes+q.bytes > most.Bytes
+	return l.Requests+1+q.joined > most.Requests || l.Bytes+q.bytes > most.Bytes
 }

@@ -12,6 +12,15 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
+// isForRouter reports whether [forRouter] does more with a message than to encode it.
+func isForRouter(content any) bool {
+	switch content.(type) {
+	case *protocol.ToPartition, *protocol.BeginQuery, *protocol.EndQuery, *watch.Next, *watch.NextOrProgress, watch.Request, *Call:
+		return true
+	}
+	return false
+}
+
 // forRouter turns what was sent to the PID of a key into the message that the router gets.
 func forRouter(kind, key string, content any) (any, *partition.Failed) {
 	switch m := content.(type) {

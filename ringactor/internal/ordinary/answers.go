@@ -33,7 +33,8 @@ type returnAddress struct {
 	mu       sync.Mutex
 	last     uint32
 	open     map[uint32]*message
-	answered []*message // while it isn't empty, an answersReady is on its way to the server
+	direct   map[uint32]*message // the requests from lanes, until they are answered or adopted
+	answered []*message          // while it isn't empty, an answersReady is on its way to the server
 }
 
 // answersReady tells the server that there are answers to send.
@@ -44,6 +45,7 @@ func (*answersReady) IgnoreDeadLetterLogging() {}
 
 func newReturnAddress(ctx actor.Context) *returnAddress {
 	a := &returnAddress{system: ctx.ActorSystem(), server: ctx.Self(), open: map[uint32]*message{}}
+	a.direct = map[uint32]*message{}
 	// With this prefix the remote gives a forwarded request a return address that can't be guessed.
 	a.pid, _ = a.system.ProcessRegistry.Add(a, "ask"+actors.NextID(a.system))
 	return a
@@ -53,10 +55,14 @@ func newReturnAddress(ctx actor.Context) *returnAddress {
 func (a *returnAddress) add(m *message) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for a.last++; a.last == 0 || a.open[a.last] != nil; {
+	for a.last++; a.last == 0 || a.open[a.last] != nil || a.direct[a.last] != nil; {
 		a.last++
 	}
-	a.open[a.last] = m
+	if m.caller != nil {
+		a.direct[a.last] = m
+	} else {
+		a.open[a.last] = m
+	}
 	m.sender = &actor.PID{Address: a.pid.Address, Id: a.pid.Id, RequestId: a.last}
 }
 
@@ -64,7 +70,35 @@ func (a *returnAddress) add(m *message) {
 func (a *returnAddress) Waits(sender *actor.PID) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.open[sender.RequestId] != nil
+	return a.find(sender) != nil
+}
+
+// find returns the request of a sender if that has no answer yet. The caller holds mu.
+func (a *returnAddress) find(sender *actor.PID) *message {
+	if m := a.direct[sender.RequestId]; m != nil && m.reply == nil {
+		return m
+	}
+	return a.open[sender.RequestId]
+}
+
+// adopt turns the requests from lanes into those of a router's session.
+func (a *returnAddress) adopt(router *session) (adopted []Adoption) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if len(a.direct) == 0 {
+		return nil
+	}
+	for _, id := range slices.Sorted(maps.Keys(a.direct)) {
+		m := a.direct[id]
+		m.session, m.number = router, m.caller.NewNumber()
+		adopted = append(adopted, Adoption{m.caller, m.number})
+		m.caller = nil
+		if m.reply == nil {
+			a.open[id] = m
+		}
+	}
+	clear(a.direct)
+	return adopted
 }
 
 // SendUserMessage takes the first answer to a request. It encodes it in the turn of the actor.
@@ -99,7 +133,15 @@ func (a *returnAddress) isAnswered(m *message) bool {
 
 func (a *returnAddress) complete(sender *actor.PID, reply *protocol.Reply) (wasOpen bool) {
 	a.mu.Lock()
-	m := a.open[sender.RequestId]
+	m := a.find(sender)
+	if m != nil && m.caller != nil && reply.GetFailed() == nil {
+		delete(a.direct, sender.RequestId)
+		m.reply = reply
+		m.key.requests.Add(-1)
+		a.mu.Unlock()
+		m.caller.Answer(reply)
+		return true
+	}
 	if m != nil {
 		delete(a.open, sender.RequestId)
 		m.reply = reply

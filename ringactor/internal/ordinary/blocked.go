@@ -41,6 +41,7 @@ func (ks *keyTable) onStopOverdue(ctx actor.Context, a *activation) {
 		ks.env.After(inheritPause, ctx.Self(), &stopOverdue{a})
 		return
 	}
+	ks.closeLane(k)
 	if !a.stopping { // it has stopped itself, and leaveBehind must not make that look like the server's wish
 		a.failed = true
 	}

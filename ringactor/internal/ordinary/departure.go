@@ -93,6 +93,9 @@ func (h *handovers) stepDown(ctx actor.Context, why StopReason) {
 }
 
 func (h *handovers) endService() {
+	if h.tenure.serving {
+		h.keys.closeLanes()
+	}
 	h.tenure.end()
 	h.sessions.closeStreams()
 }

@@ -3,6 +3,8 @@
 // leader. The server beside the leader gets a fencing token from the metadata, and then starts the
 // actors. ringactor/DESIGN.md has the reasons.
 //
+// Senders on an actor's own node may pass the router and the server by: see lanes.go.
+//
 // Routers speak the protocol of package durable with a server, with these differences:
 //
 //   - A request without a timeout wants no answer. It may carry further such messages.

@@ -212,7 +212,7 @@ func (h *handovers) expireWaiting(ctx actor.Context, in *inheritance) {
 	due := h.env.Boot() + expiryMargin
 	extension := h.host.settings.StopTimeout - DefaultStopTimeout
 	for _, k := range in.waiting {
-		if k.requests == 0 {
+		if k.requests.Load() == 0 {
 			continue
 		}
 		for _, m := range k.mailbox.removeIf(func(m *message) bool {

@@ -2,6 +2,7 @@ package ordinary
 
 import (
 	"container/list"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -29,6 +30,7 @@ type keyTable struct {
 	sessions *sessions
 	moves    moves
 	answers  *returnAddress
+	lanes    lanes
 
 	byName     map[string]*key
 	byActor    map[string]*key // by the id of the actor
@@ -68,8 +70,10 @@ type sweepDue struct{}
 type key struct {
 	name        string
 	mailbox     mailbox
-	activation  *activation // nil while it has no actor
-	requests    int         // requests that have no answer yet
+	activation  *activation   // nil while it has no actor
+	requests    atomic.Int64  // requests that have no answer yet
+	lane        *Lane         // nil unless one is open, which it is only to a running actor of a server that serves
+	nextOffer   time.Duration // the earliest time at which the router is told of the lane again
 	usedAt      time.Duration
 	place       *list.Element // in keyTable.byUse, nil once the key is forgotten
 	reruns      int           // how often a singleton has ended in quick succession
@@ -144,6 +148,7 @@ func (ks *keyTable) use(k *key, now time.Duration) {
 func (ks *keyTable) deliver(ctx actor.Context, m *message, now time.Duration) *partition.Failed {
 	switch {
 	case m.name == "" && m.deadline != 0:
+		ks.reviewLanes(ctx)
 		return ks.inspect(m, now)
 	case ks.host.settings.Props == nil:
 		return failed(partition.CodeInvalid, "kind %q runs a function, which takes no messages", ks.id.Kind)
@@ -166,7 +171,7 @@ func (ks *keyTable) deliver(ctx actor.Context, m *message, now time.Duration) *p
 		count, bytes := k.mailbox.size()
 		ks.metrics.fullMailbox.Add(1)
 		ks.overload.Note(k.name, now)
-		return busy("%d messages with %d bytes wait for the actor, and %d requests for its answer", count, bytes, k.requests)
+		return busy("%d messages with %d bytes wait for the actor, and %d requests for its answer", count, bytes, k.requests.Load())
 	}
 	if now < k.nextStart && k.startsTooLateFor(m) {
 		ks.metrics.dropped.Add(1)
@@ -174,7 +179,7 @@ func (ks *keyTable) deliver(ctx actor.Context, m *message, now time.Duration) *p
 	}
 	if m.key = k; m.deadline != 0 {
 		ks.answers.add(m)
-		k.requests++
+		k.requests.Add(1)
 	}
 	k.mailbox.push(m)
 	ks.metrics.delivered.Add(1)
@@ -186,6 +191,9 @@ func (ks *keyTable) deliver(ctx actor.Context, m *message, now time.Duration) *p
 	} else if !a.stopping && !a.ended {
 		a.idleSince = 0
 		ctx.Send(a.pid, &a.next)
+		if m.session.isLocal {
+			ks.offerLane(k, m, now)
+		}
 	}
 	return nil
 }
@@ -199,7 +207,7 @@ func (ks *keyTable) deliverInherited(ctx actor.Context, messages []*message, now
 		m.key = ks.add(ks.nameOf(m.name), true)
 		if m.deadline != 0 {
 			ks.answers.add(m)
-			m.key.requests++
+			m.key.requests.Add(1)
 		}
 		if _, isListed := byKey[m.key]; !isListed { // also if the message is dropped, or the key would never be forgotten
 			keys = append(keys, m.key)
@@ -232,7 +240,7 @@ func (ks *keyTable) hasRoom(k *key, m *message) bool {
 	counted, exempt := k.mailbox.loads()
 	m.exempt = (m.exempt || ks.moves.isBusy(k.name)) && exempt.bytes+m.bytes() <= maxMovingBytes
 	return m.exempt ||
-		max(counted.count, k.requests-exempt.count) < ks.host.settings.MailboxLimit && counted.bytes+m.bytes() <= maxMailboxBytes
+		max(counted.count, int(k.requests.Load())-exempt.count) < ks.host.settings.MailboxLimit && counted.bytes+m.bytes() <= maxMailboxBytes
 }
 
 func busy(format string, args ...any) *partition.Failed {
@@ -270,7 +278,7 @@ func (ks *keyTable) settle(ctx actor.Context, k *key) {
 			return
 		}
 	}
-	if !ks.tenure.serving && (k.requests == 0 || k.cantStart.Load()) {
+	if !ks.tenure.serving && (k.requests.Load() == 0 || k.cantStart.Load()) {
 		k.activation.finish(ctx)
 	}
 }
@@ -302,7 +310,7 @@ func (ks *keyTable) drop(m *message, why *partition.Failed) {
 	case m.deadline == 0:
 		deadletters.PublishPacked(ks.answers.system, ks.id.Kind, m.name, m.content.packed(), why)
 	case ks.answers.withdraw(m):
-		m.key.requests--
+		m.key.requests.Add(-1)
 		ks.sessions.reply(m, why)
 	}
 }
@@ -314,7 +322,11 @@ func undelivered(why string) *partition.Failed {
 // collectAnswers queues the answers that the actors have given, to be sent to the routers.
 func (ks *keyTable) collectAnswers(ctx actor.Context) {
 	now := ks.env.Boot()
-	for _, m := range ks.answers.collect() {
+	answered := ks.answers.collect()
+	if slices.ContainsFunc(answered, func(m *message) bool { return m.session == nil }) { // a failure from a lane
+		ks.adoptRequests()
+	}
+	for _, m := range answered {
 		if overloadreport.Is(m.reply.GetFailed()) {
 			ks.overload.Note(m.key.name, now)
 		} else {
@@ -326,7 +338,8 @@ func (ks *keyTable) collectAnswers(ctx actor.Context) {
 }
 
 func (ks *keyTable) onRequestEnded(ctx actor.Context, k *key, now time.Duration) {
-	if k.requests--; k.activation == nil || k.place == nil {
+	k.requests.Add(-1)
+	if k.activation == nil || k.place == nil {
 		return
 	}
 	ks.use(k, now)
@@ -348,6 +361,7 @@ func (ks *keyTable) failUnanswered(ctx actor.Context, token uint64) {
 // sweep forgets the requests whose callers no longer wait, and stops idle actors.
 func (ks *keyTable) sweep(ctx actor.Context) {
 	ks.sweepAlarm.Stop()
+	ks.reviewLanes(ctx)
 	now, idle := ks.env.Boot(), ks.host.settings.IdleTimeout
 	ks.reportWaitingBytes()
 	more := false
@@ -368,8 +382,11 @@ func (ks *keyTable) sweep(ctx actor.Context) {
 			return
 		}
 		ks.use(k, now)
+		if wasUsed := ks.closeLane(k); wasUsed {
+			continue
+		}
 		waiting, _ := k.mailbox.size()
-		if a := k.activation; waiting == 0 && k.requests == 0 && a != nil && !a.awaitsContinuations(now) {
+		if a := k.activation; waiting == 0 && k.requests.Load() == 0 && a != nil && !a.awaitsContinuations(now) {
 			a.reason.CompareAndSwap(uint32(StopNone), uint32(StopIdle))
 			a.finish(ctx)
 		}

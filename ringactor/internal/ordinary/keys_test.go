@@ -63,7 +63,7 @@ func (b *bench) send(count int64, moves bool) {
 	b.system.Root.Send(b.pid, func(ctx actor.Context) {
 		for number := range count {
 			packed, _ := protocol.Pack(wrapperspb.Int64(number + 1))
-			b.keys.deliver(ctx, newMessage(nil, &protocol.Request{Key: "a", Message: packed}, 0), b.env.Boot())
+			b.keys.deliver(ctx, newMessage(&session{}, &protocol.Request{Key: "a", Message: packed}, 0), b.env.Boot())
 		}
 		if moves {
 			b.handovers.leavePartition(ctx)

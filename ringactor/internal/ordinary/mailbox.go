@@ -16,7 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
-// message is what a router has sent to a key.
+// message is what a router has sent to a key. One from a lane has no session and no number, unless it is adopted.
 type message struct {
 	session  *session
 	number   uint64
@@ -28,6 +28,7 @@ type message struct {
 	arrived  time.Duration
 	deadline time.Duration   // 0 if it wants no answer
 	sender   *actor.PID      // nil if it wants no answer
+	caller   Caller          // nil unless it is a request from a lane that the router hasn't adopted
 	reply    *protocol.Reply // set by returnAddress when the request is answered
 	begunBy  atomic.Uint64   // the token of the actor that has taken the request, or 0
 
@@ -113,6 +114,11 @@ func (b *mailbox) account(m *message, sign int) {
 func (b *mailbox) push(m *message) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.append(m)
+}
+
+// append is push for a caller that holds the lock.
+func (b *mailbox) append(m *message) {
 	b.waiting = append(b.waiting, m)
 	b.account(m, 1)
 }

@@ -80,6 +80,7 @@ func newServer(h *Host, id partition.Group, byNode map[uint64]*session) *server 
 		keys:      s.keys,
 		askedWith: map[uint32]uint64{},
 	}
+	s.keys.lanes.site = at
 	s.sessions.deliver = s.keys.deliver
 	s.keys.moves = s.handovers
 	s.tenure.onRecorded = s.handovers.onOwnerRecorded
@@ -156,6 +157,8 @@ func (s *server) Receive(ctx actor.Context) {
 		s.keys.collectAnswers(ctx)
 	case *ackDue:
 		s.sessions.acknowledgeAll()
+	case *lanesDue:
+		s.keys.reviewLanes(ctx)
 	case *sweepDue:
 		s.keys.sweep(ctx)
 	case *workEnded:
@@ -183,6 +186,7 @@ func (s *server) onRequest(ctx actor.Context, node uint64, request any) {
 	switch m := request.(type) {
 	case *protocol.Requests:
 		s.sessions.receive(ctx, node, m)
+		s.keys.sendOffers()
 	case *protocol.Inherit:
 		s.handovers.onInherit(ctx, m)
 	}
@@ -207,6 +211,7 @@ func (s *server) start(ctx actor.Context) {
 	s.metrics = newInstruments(sys.Metrics(), s.id.Kind, &s.keys.figures.deadLetters)
 	s.group = sys.NewLocalPID(actors.RaftName(s.name))
 	s.keys.answers = newReturnAddress(ctx)
+	s.keys.lanes.server = ctx.Self()
 	vitals.PulsesOf(ctx.ActorSystem()).Add(s.name, &s.pulse)
 	s.keys.reportWaitingBytes()
 	s.tenure.subscribe(ctx)
@@ -244,6 +249,7 @@ func (s *server) onToken(ctx actor.Context, m *tokenConfirmed) {
 		return
 	}
 	s.metrics.tokens.Add(1)
+	s.keys.closeLanes()
 	predecessors := slices.DeleteFunc(slices.Clone(m.issued.GetPredecessors()), func(p *metadata.Predecessor) bool {
 		return p.GetNodeId() == s.tenure.node && p.GetGroup() == s.name
 	})

@@ -45,6 +45,7 @@ type ackDue struct{}
 type session struct {
 	incarnation      uint64
 	pid              *actor.PID
+	isLocal          bool // the router is that of the server's own node
 	stream, position uint64
 	open             bool   // the stream takes further messages
 	taken            uint64 // the highest request number that was delivered or refused
@@ -86,6 +87,7 @@ func (s *sessions) receive(ctx actor.Context, node uint64, m *protocol.Requests)
 		return
 	}
 	r.position++
+	r.isLocal = node == s.tenure.node
 	r.term = s.tenure.term
 	r.clock.Set(m, s.env.Boot())
 	s.take(ctx, r, m.GetRequests())

@@ -169,7 +169,7 @@ func (h *handovers) addToPage(page *protocol.Inherited, m *message, to *protocol
 		if !h.keys.answers.withdraw(m) {
 			return
 		}
-		m.key.requests--
+		m.key.requests.Add(-1)
 		waiting.Request.TimeoutMs = uint64((m.deadline - now).Milliseconds()) + 1 //nolint:gosec // it is positive
 		waiting.Request.DefaultTimeout = m.defaultTimeout
 		waiting.RouterAddress = m.session.pid.GetAddress()

@@ -38,6 +38,7 @@ func (ks *keyTable) onActorStopped(ctx actor.Context, who *actor.PID) {
 	if k == nil {
 		return
 	}
+	ks.closeLane(k)
 	a := k.activation
 	if a.working.Load() > 0 && !a.leftBehind { // a workEnded follows
 		a.ended, a.stopped = true, true
@@ -118,6 +119,7 @@ func (ks *keyTable) onFailure(system *actor.ActorSystem, supervisor actor.Superv
 		supervisor.StopChildren(child)
 		return
 	}
+	ks.closeLane(k)
 	a, now := k.activation, ks.env.Boot()
 	if now-a.failedAt > failureWindow {
 		a.failures = 0

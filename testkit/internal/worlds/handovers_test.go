@@ -22,7 +22,8 @@ import (
 
 // TestHandovers sends numbered messages to slow actors, while an operator restarts and adds nodes, moves partitions and
 // resizes the kind. In two seeds of three, faults hit in the middle of that. The messages differ in size, and some
-// are requests or have a header. The actors finish some in a continuation, stash others, and sometimes fail to start.
+// are requests or have a header, so they take lanes, join runs or go through the router one by one.
+// The actors finish some in a continuation, stash others, and sometimes fail to start.
 func TestHandovers(t *testing.T) {
 	testkit.Run(t, testkit.Scenario{Vary: varyHandovers, Parallel: true})
 }
@@ -303,6 +304,12 @@ func (h *handovers) serve(ctx context.Context, n *node.Node) error {
 		}
 		for range count {
 			h.send(n, caller, shape)
+		}
+		// Messages of other shapes follow at once, so that they take other ways to the same actor.
+		for range h.rand.IntN(2) * h.rand.IntN(5) {
+			next := h.drawShape()
+			next.key, next.padding = shape.key, 0
+			h.send(n, caller, next)
 		}
 	}
 	return nil
