@@ -86,11 +86,18 @@ func TryPack(m proto.Message) (*anypb.Any, error) {
 	if m == nil {
 		return nil, nil
 	}
-	value, err := marshal(m)
-	if err != nil {
+	packed := &anypb.Any{}
+	if err := PackInto(packed, m); err != nil {
 		return nil, err
 	}
-	return &anypb.Any{TypeUrl: urlOf(m), Value: value}, nil
+	return packed, nil
+}
+
+// PackInto is [TryPack] for a message that isn't nil, and an Any that the caller may have on its stack.
+func PackInto(packed *anypb.Any, m proto.Message) (err error) {
+	packed.TypeUrl = urlOf(m)
+	packed.Value, err = marshal(m)
+	return err
 }
 
 // Unpack decodes the message in an Any. Errors wrap [ErrInvalid]; a type that is not linked into the program is one.

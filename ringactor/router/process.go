@@ -6,6 +6,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 	"go.uber.org/zap"
+	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
@@ -97,8 +98,8 @@ func (p *process) SendUserMessage(pid *actor.PID, message any) {
 // send takes the quickest way for a message without a sender or headers: the actor's lane, a run that waits for the
 // router, or a request of its own.
 func (p *process) send(pid *actor.PID, content any) {
-	packed, failure := encodeFor(p.kind, pid.Id, content)
-	if failure != nil {
+	packed := &anypb.Any{} // it stays on the stack
+	if failure := encodeFor(packed, p.kind, pid.Id, content); failure != nil {
 		p.fail(pid, content, nil, failure)
 		return
 	}
@@ -108,7 +109,7 @@ func (p *process) send(pid *actor.PID, content any) {
 			return
 		}
 	}
-	q := newPacked(p.kind, pid.Id, packed)
+	q := newPacked(p.kind, pid.Id, &anypb.Any{TypeUrl: packed.GetTypeUrl(), Value: packed.GetValue()})
 	if !p.enqueue(q, q, len(packed.GetValue()) <= protocol.MaxFurtherSend) {
 		p.fail(pid, content, nil, p.notRunning(pid))
 	}

@@ -124,8 +124,8 @@ type destination interface {
 
 // newMessage encodes a message to a key. It returns the failure to answer with if that isn't possible.
 func newMessage(kind, key string, content any) (*request, *partition.Failed) {
-	packed, failure := encodeFor(kind, key, content)
-	if failure != nil {
+	packed := &anypb.Any{}
+	if failure := encodeFor(packed, kind, key, content); failure != nil {
 		return nil, failure
 	}
 	return newPacked(kind, key, packed), nil
@@ -137,11 +137,11 @@ func newPacked(kind, key string, packed *anypb.Any) *request {
 	return q
 }
 
-func encodeFor(kind, key string, content any) (*anypb.Any, *partition.Failed) {
+func encodeFor(packed *anypb.Any, kind, key string, content any) *partition.Failed {
 	if failure := checkKey(kind, key); failure != nil {
-		return nil, failure
+		return failure
 	}
-	return encode(kind, content)
+	return encodeInto(packed, kind, content)
 }
 
 // spareRequests has zeroed requests. Without it, they are over a third of the memory that a send allocates.
@@ -165,18 +165,25 @@ func checkKey(kind, key string) *partition.Failed {
 }
 
 func encode(kind string, content any) (*anypb.Any, *partition.Failed) {
-	m, ok := content.(proto.Message)
-	if !ok {
-		return nil, failed(partition.CodeInvalid, "a message to kind %q has type %T: want a protobuf message", kind, content)
-	}
-	packed, err := protocol.Pack(m)
-	if err != nil {
-		return nil, failed(partition.CodeInvalid, "can't encode %T for kind %q: %v", content, kind, err)
-	}
-	if len(packed.Value) > maxRequestBytes {
-		return nil, failed(partition.CodeTooLarge, "%T for kind %q has %d bytes: want at most %d%s", content, kind, len(packed.Value), maxRequestBytes, protocol.Base64Hint(packed.Value))
+	packed := &anypb.Any{}
+	if failure := encodeInto(packed, kind, content); failure != nil {
+		return nil, failure
 	}
 	return packed, nil
+}
+
+func encodeInto(packed *anypb.Any, kind string, content any) *partition.Failed {
+	m, ok := content.(proto.Message)
+	if !ok {
+		return failed(partition.CodeInvalid, "a message to kind %q has type %T: want a protobuf message", kind, content)
+	}
+	if err := protocol.PackInto(packed, m); err != nil {
+		return failed(partition.CodeInvalid, "can't encode %T for kind %q: %v", content, kind, err)
+	}
+	if len(packed.Value) > maxRequestBytes {
+		return failed(partition.CodeTooLarge, "%T for kind %q has %d bytes: want at most %d%s", content, kind, len(packed.Value), maxRequestBytes, protocol.Base64Hint(packed.Value))
+	}
+	return nil
 }
 
 func failed(code partition.Code, format string, args ...any) *partition.Failed {

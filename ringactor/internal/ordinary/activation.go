@@ -370,8 +370,13 @@ func (c *activationContext) handle(next actor.ReceiverFunc, ctx actor.ReceiverCo
 		c.of.run = nil
 		c.endHandling(envelope.Sender, stashed, returned)
 	}()
+	from := c.of.origin.message
 	next(ctx, envelope)
 	returned = true
+	// Only a stash or a continuation keeps a send after its turn.
+	if from != nil && from.deadline == 0 && len(c.stash) == 0 && len(c.continuations) == 0 && c.of.awaits == 0 {
+		from.recycle()
+	}
 }
 
 // endHandling ends a turn at whose beginning so many messages were stashed. If the actor has panicked, the request

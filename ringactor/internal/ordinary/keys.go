@@ -181,7 +181,10 @@ func (ks *keyTable) deliver(ctx actor.Context, m *message, now time.Duration) *p
 		ks.answers.add(m)
 		k.requests.Add(1)
 	}
-	k.mailbox.push(m)
+	if m.session.isLocal {
+		ks.offerLane(k, m, now)
+	}
+	k.mailbox.push(m) // the actor may now take it, and recycle it
 	ks.metrics.delivered.Add(1)
 	ks.figures.messages++
 	ks.use(k, now)
@@ -191,9 +194,6 @@ func (ks *keyTable) deliver(ctx actor.Context, m *message, now time.Duration) *p
 	} else if !a.stopping && !a.ended {
 		a.idleSince = 0
 		ctx.Send(a.pid, &a.next)
-		if m.session.isLocal {
-			ks.offerLane(k, m, now)
-		}
 	}
 	return nil
 }

@@ -103,7 +103,8 @@ func (l *Lane) Post(key string, packed *anypb.Any, caller Caller) bool {
 	if to == nil {
 		return false
 	}
-	m := &message{name: key, key: to.key, content: content{packed.GetTypeUrl(), packed.GetValue()}}
+	m := newSend(key, content{packed.GetTypeUrl(), packed.GetValue()})
+	m.key = to.key
 	if caller != nil {
 		m.caller = caller
 		m.arrived, m.deadline, m.defaultTimeout = caller.Times()
@@ -181,9 +182,12 @@ func (ls *lanes) takeUsed() []usedLane {
 	return used
 }
 
-// offerLane is called when a running actor has got a message of this node's router.
+// offerLane is called when a key gets a message of this node's router.
 func (ks *keyTable) offerLane(k *key, m *message, now time.Duration) {
-	if now < k.nextOffer || k.activation.suspended || k.cantStart.Load() || ks.moves.isInheriting() {
+	if a := k.activation; now < k.nextOffer || a == nil || a.stopping || a.ended || a.suspended {
+		return
+	}
+	if k.cantStart.Load() || ks.moves.isInheriting() {
 		return
 	}
 	k.nextOffer = now + offerPause

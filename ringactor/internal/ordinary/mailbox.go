@@ -45,6 +45,22 @@ type content struct {
 
 func (c content) packed() *anypb.Any { return &anypb.Any{TypeUrl: c.typeURL, Value: c.value} }
 
+// spareMessages has zeroed messages. Without it, they are half of the memory that a send allocates.
+var spareMessages = sync.Pool{New: func() any { return new(message) }}
+
+// newSend returns a message that wants no answer.
+func newSend(name string, body content) *message {
+	m, _ := spareMessages.Get().(*message)
+	m.name, m.content = name, body
+	return m
+}
+
+// recycle keeps a send for a later one. Nothing may refer to it any more.
+func (m *message) recycle() {
+	*m = message{}
+	spareMessages.Put(m)
+}
+
 func newMessage(r *session, q *protocol.Request, now time.Duration) *message {
 	m := &message{
 		session:        r,

@@ -117,8 +117,9 @@ func (s *sessions) take(ctx actor.Context, r *session, requests []*protocol.Requ
 		m.trace = traces[q.GetNumber()].WithBaggage(q.GetBaggage())
 		takeOne(m, q.GetAgeUs())
 		err := q.EachSend(func(send protocol.FurtherSend) {
-			body := content{q.GetMessage().GetTypeUrl(), send.Value}
-			takeOne(&message{session: r, number: send.Number, name: send.Key, content: body, arrived: now}, send.AgeUs)
+			further := newSend(send.Key, content{q.GetMessage().GetTypeUrl(), send.Value})
+			further.session, further.number, further.arrived = r, send.Number, now
+			takeOne(further, send.AgeUs)
 		})
 		if err != nil { // going on would confirm the sends that can't be read
 			s.warn("a router's requests are refused", zap.Error(err))

@@ -32,6 +32,16 @@ func Pack(m proto.Message) (*anypb.Any, error) {
 	return Written(w, plain.NameOf(m), value), nil
 }
 
+// PackInto is [Pack] for a message that isn't nil. It spares a protobuf message the allocation of an Any.
+func PackInto(packed *anypb.Any, m proto.Message) error {
+	if plain.WriterOf(m) == "" {
+		return consensus.PackInto(packed, m)
+	}
+	written, err := Pack(m)
+	packed.TypeUrl, packed.Value = written.GetTypeUrl(), written.GetValue()
+	return err
+}
+
 // Unpack is the inverse of [Pack].
 func Unpack(packed *anypb.Any) (proto.Message, error) {
 	m, err := consensus.Unpack(packed)
