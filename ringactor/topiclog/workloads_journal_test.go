@@ -20,6 +20,13 @@ func init() {
 		_, bytes := c.appendWithJournals(sheet, 4, size)
 		c.check(bytes < 1.1*size, "a replica writes %.0f bytes for each append", bytes)
 	})
+	addWorkload("journal-bursts-into-idle-logs", testkit.Scenario{}, func(c *cluster, sheet *workloads.Sheet) {
+		syncs := c.appendAfterPauses(sheet, 12)
+		c.check(syncs < 2, "a replica syncs %.2f times for each append, from one idle time to the next", syncs)
+	})
+	addWorkload("journal-lone-idle-log", testkit.Scenario{}, func(c *cluster, sheet *workloads.Sheet) {
+		c.appendAfterPauses(sheet, 1)
+	})
 	addWorkload("journal-with-a-retention", testkit.Scenario{}, func(c *cluster, sheet *workloads.Sheet) {
 		c.useJournals()
 		without := c.appendSteadily(sheet, "orders", nil)
@@ -71,6 +78,34 @@ func (c *cluster) appendSteadily(sheet *workloads.Sheet, name string, settings *
 	syncs = float64(c.syncs)
 	sheet.Cost("syncs for "+name, syncs)
 	c.sleep(15 * time.Second) // the logs leave the journal
+	return syncs
+}
+
+// appendAfterPauses appends to all partitions at once, whenever their logs have left the journal. It returns the syncs of
+// a replica for an append.
+func (c *cluster) appendAfterPauses(sheet *workloads.Sheet, partitions uint32) (syncs float64) {
+	const bursts = 3
+	c.useJournals()
+	c.create("orders", topic.Config{Partitions: int(partitions)})
+	c.warmProducer(c.Node(1), partitions)
+	c.syncDelay = func(string) time.Duration { return 4 * time.Millisecond }
+	c.sleep(15 * time.Second)
+	c.syncs = 0
+	for range bursts {
+		var callers []func()
+		for p := range partitions {
+			callers = append(callers, c.repeatFor(time.Millisecond, sheet.Callers("appends"), func(ctx context.Context) error {
+				_, err := c.logs(c.Node(1)).Append(ctx, "orders", p, []byte("tea"))
+				return err
+			}))
+		}
+		for _, await := range callers {
+			await()
+		}
+		c.sleep(15 * time.Second)
+	}
+	syncs = float64(c.syncs) / float64(3*bursts*partitions)
+	sheet.Cost("syncs of a replica for 1,000 appends", 1000*syncs)
 	return syncs
 }
 
