@@ -152,6 +152,9 @@ func TestConsumersReadWithinTheirZone(t *testing.T) {
 	t.Run("Transactions", onShared(transactionsStayInTheZone))
 	t.Run("Compacted", onShared(compactedRecordsStayInTheZone))
 	t.Run("OutOfRange", onShared(offsetOutsideTheLogIsReset))
+	t.Run("ManyPartitions", onShared(manyPartitionsCostFewMessages))
+	t.Run("LongBacklog", onShared(backlogBeyondOneResponse))
+	t.Run("NewReader", onShared(newReaderGetsNoKeptBounds))
 }
 
 func (c *cluster) produceZoned(producer *kgo.Client, name string, first, count int) {

@@ -49,9 +49,15 @@ func (b *logBounds) cursorAt(offset uint64) Cursor {
 	return Cursor{TopicID: b.end.TopicID, Offset: offset}
 }
 
-func (c *Client) describeUndecided(ctx context.Context, n dispatch.Name) (*logBounds, error) {
+// describeUndecided asks the leader, unless known has its answer.
+func (c *Client) describeUndecided(ctx context.Context, n dispatch.Name, known LeaderBounds) (*logBounds, error) {
 	call := c.callFor(ctx, n.Topic, n.Partition)
-	answer, err := call.repeat(ctx, func() (*logpb.Answer, error) { return call.ask(ctx, &logpb.Request{WantsUndecided: true}) })
+	answer, err := call.repeat(ctx, func() (*logpb.Answer, error) {
+		if b := known.bounds; known.question.ForStableEnd && known.question.Key == call.route.Key {
+			return &logpb.Answer{Start: b.Start, End: b.End, Undecided: b.Undecided}, nil
+		}
+		return call.ask(ctx, &logpb.Request{WantsUndecided: true})
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -80,6 +86,8 @@ func (c *Client) describeUndecided(ctx context.Context, n dispatch.Name) (*logBo
 // that is open in a thousand of them costs one question.
 type stableEnds struct {
 	*Client
+	// known has the answers that the caller has brought. It never changes.
+	known map[dispatch.Name]LeaderBounds
 	// mu guards the fields below. It is never held while something blocks.
 	mu   sync.Mutex
 	open map[uint64]bool
@@ -91,13 +99,21 @@ type stableEnds struct {
 }
 
 // StableEnds returns a function for the partitions of one request, which is safe for concurrent use. That returns the cursor
-// before a log's first record of an open or a lost transaction, or else the end of the log.
-func (k Raw) StableEnds() func(ctx context.Context, topic string, partition uint32) (Cursor, error) {
-	return (&stableEnds{Client: k.client, open: map[uint64]bool{}}).find
+// before a log's first record of an open or a lost transaction, or else the end of the log. It doesn't ask the
+// leaders whose answers are given.
+func (k Raw) StableEnds(known ...LeaderBounds) func(ctx context.Context, topic string, partition uint32) (Cursor, error) {
+	s := &stableEnds{Client: k.client, known: map[dispatch.Name]LeaderBounds{}, open: map[uint64]bool{}}
+	for _, b := range known {
+		if b.question.ForStableEnd {
+			s.known[dispatch.Name{Topic: b.question.Key.Topic, Partition: b.question.Key.Partition}] = b
+		}
+	}
+	return s.find
 }
 
 func (s *stableEnds) find(ctx context.Context, topic string, partition uint32) (Cursor, error) {
-	b, err := s.describeUndecided(ctx, dispatch.Name{Topic: topic, Partition: partition})
+	n := dispatch.Name{Topic: topic, Partition: partition}
+	b, err := s.describeUndecided(ctx, n, s.known[n])
 	if err != nil {
 		return Cursor{}, err
 	}
@@ -199,7 +215,7 @@ func (s *stableEnds) askPending(ctx context.Context, after time.Duration) *ledge
 
 // FirstOffsets returns where some open transactions begin in a log, by their numbers. It leaves out those without records there.
 func (k Raw) FirstOffsets(ctx context.Context, topic string, partition uint32, numbers []uint64) (map[uint64]uint64, error) {
-	b, err := k.client.describeUndecided(ctx, dispatch.Name{Topic: topic, Partition: partition})
+	b, err := k.client.describeUndecided(ctx, dispatch.Name{Topic: topic, Partition: partition}, LeaderBounds{})
 	if err != nil {
 		return nil, err
 	}

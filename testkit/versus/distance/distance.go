@@ -21,17 +21,18 @@ type Distance struct {
 // The distances at which users run.
 var (
 	Zones   = Distance{Name: "zones", RoundTrip: 1500 * time.Microsecond, Sync: 4 * time.Millisecond}
+	Cities  = Distance{Name: "cities", RoundTrip: 30 * time.Millisecond, Sync: 4 * time.Millisecond}
 	Regions = Distance{Name: "regions", RoundTrip: 60 * time.Millisecond, Sync: 4 * time.Millisecond}
 )
 
 // Parse returns the distance with a name.
 func Parse(name string) (Distance, error) {
-	for _, d := range []Distance{Zones, Regions} {
+	for _, d := range []Distance{Zones, Cities, Regions} {
 		if d.Name == name {
 			return d, nil
 		}
 	}
-	return Distance{}, fmt.Errorf("want %s or %s", Zones.Name, Regions.Name)
+	return Distance{}, fmt.Errorf("want %s, %s or %s", Zones.Name, Cities.Name, Regions.Name)
 }
 
 // IsFar reports whether packets are delayed.

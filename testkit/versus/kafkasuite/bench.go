@@ -44,8 +44,8 @@ type bench struct {
 
 // A build identifies a cluster. Our nodes have one listener for clients, so TLS takes a second cluster, while Kafka has both.
 type build struct {
-	system, program    string
-	hasOnlyTLS, hasTCP bool
+	system, program              string
+	hasOnlyTLS, hasTCP, hasZones bool
 }
 
 func (b *bench) measure(ctx context.Context, r runner.Round, wanted setup, do round) (sample runner.Sample, err error) {
@@ -82,11 +82,12 @@ func (b *bench) measure(ctx context.Context, r runner.Round, wanted setup, do ro
 // cluster returns the servers of a round, and prepares them for their first.
 func (b *bench) cluster(ctx context.Context, r runner.Round) (c *cluster, err error) {
 	key := build{system: r.System, program: r.Program, hasOnlyTLS: r.System == rivven && b.setup.hasTLS, hasTCP: r.TCP}
+	key.hasZones = b.setup.hasZones
 	if running := b.clusters[key]; running != nil {
 		return running, nil
 	}
 	if r.System == rivven {
-		c, err = newCluster(func(c *cluster) error { return c.configureNodes(ctx, cmp.Or(r.Program, b.node), key.hasOnlyTLS, r.TCP) })
+		c, err = newCluster(func(c *cluster) error { return c.configureNodes(ctx, cmp.Or(r.Program, b.node), key) })
 	} else {
 		c, err = newCluster(func(c *cluster) error { return c.configureKafka(ctx, r.System) })
 	}

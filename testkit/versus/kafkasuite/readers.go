@@ -78,7 +78,11 @@ func (s *session) noteArrival(p place) {
 
 // readAll lets a new consumer read the whole topic.
 func (s *session) readAll(spent *cost) error {
-	client, err := s.connectReader(kgo.WithHooks(&s.traffic))
+	options := []kgo.Opt{kgo.WithHooks(&s.traffic)}
+	if s.hasRack {
+		options = append(options, kgo.Rack(zoneOf(1)))
+	}
+	client, err := s.connectReader(options...)
 	if err != nil {
 		return err
 	}

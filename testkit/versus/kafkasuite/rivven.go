@@ -13,6 +13,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/testkit/versus/distance"
 	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
 )
 
@@ -29,14 +30,14 @@ const nodeSettings = `cluster:
 `
 
 // configureNodes makes the servers run a build of rivven-node, or that of this tree if program is empty.
-func (c *cluster) configureNodes(ctx context.Context, program string, hasTLS, hasTCP bool) (err error) {
+func (c *cluster) configureNodes(ctx context.Context, program string, b build) (err error) {
 	if program == "" {
 		if program, err = runner.Build(ctx, ".", "github.com/hupe1980/rivven-cluster/node/rivven-node", rivven); err != nil {
 			return err
 		}
 	}
 	tokenFile := ""
-	if hasTLS {
+	if b.hasOnlyTLS {
 		c.token = rand.Text() + rand.Text()
 		tokenFile = filepath.Join(c.dir, "tokens")
 		if err := os.WriteFile(tokenFile, []byte(c.token), 0o600); err != nil {
@@ -50,8 +51,11 @@ func (c *cluster) configureNodes(ctx context.Context, program string, hasTLS, ha
 	for i := range c.servers {
 		s := &c.servers[i]
 		s.adminAddress = addresses[replicas+i]
+		if b.hasZones {
+			addresses[i] = distance.Near(addresses[i])
+		}
 		bind := addresses[i]
-		if hasTLS {
+		if b.hasOnlyTLS {
 			s.tlsAddress = addresses[i]
 			bind = strings.Replace(bind, "127.0.0.1", "0.0.0.0", 1) // a listener on loopback has no TLS
 		} else {
@@ -60,7 +64,10 @@ func (c *cluster) configureNodes(ctx context.Context, program string, hasTLS, ha
 		cfg := s.config
 		settings := fmt.Appendf(nil, nodeSettings, cfg.ID, cfg.Bind, cfg.DataDir, strings.Join(cfg.Peers, `", "`),
 			cfg.TLS.CA, cfg.TLS.Cert, cfg.TLS.Key, s.adminAddress, tokenFile, bind, addresses[i])
-		if hasTCP {
+		if b.hasZones {
+			settings = fmt.Appendf(settings, "  zone: %s\n", zoneOf(cfg.ID))
+		}
+		if b.hasTCP {
 			settings = append(settings, "  remote: {tcp: true}\n"...)
 		}
 		if err := os.WriteFile(s.file("node.yaml"), settings, 0o600); err != nil {
@@ -71,6 +78,8 @@ func (c *cluster) configureNodes(ctx context.Context, program string, hasTLS, ha
 	c.controller = c.metadataLeader
 	return nil
 }
+
+func zoneOf(node uint64) string { return fmt.Sprint("zone-", node) }
 
 func (c *cluster) metadataLeader(ctx context.Context) (int32, error) {
 	admin, err := client.New(client.Config{Addresses: []string{c.servers[0].adminAddress}, Token: c.token})

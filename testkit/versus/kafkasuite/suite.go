@@ -44,6 +44,8 @@ type workload struct {
 	groups int
 	// backlogMiB is what the topic is filled with before the first round.
 	backlogMiB int
+	// hasZones puts each of our nodes into a zone of its own, and hasRack tells the consumer that it is in the first.
+	hasZones, hasRack bool
 	// isKeyed gives each record a key, and isImpatient gives the producer short timeouts.
 	isKeyed, isImpatient bool
 	// isTransactional gives each partition a transactional producer, which runs backlogTransactions before the first round.
@@ -77,6 +79,8 @@ var (
 	manyLogs      = workload{name: "partitions", partitions: 1000, codec: kgo.Lz4Compression(), linger: defaultLinger, open: 16_000, run: 1}
 	failover      = workload{name: "failover", partitions: 16, open: 16, isImpatient: true}
 
+	zonedBacklog = workload{name: "backlog/240", partitions: 240, isRandom: true, linger: time.Second, open: 32_000, backlogMiB: 128, hasZones: true}
+
 	randomBatches = smallBatches.random()
 	spreadBatches = smallBatches.spreadOver(1000)
 	widestBatches = smallBatches.spreadOver(3000)
@@ -97,6 +101,12 @@ func (w workload) spreadOver(partitions int) workload {
 	w.partitions = partitions
 	w.run = smallBatch
 	w.open = 16_000
+	return w
+}
+
+func (w workload) withRack() workload {
+	w.name += "/rack"
+	w.hasRack = true
 	return w
 }
 
@@ -136,7 +146,11 @@ func Suite() runner.Suite {
 	if isInstalled {
 		measured = append(measured, syncingKafka, defaultKafka, fastKafka)
 	}
-	return runner.Suite{Name: "kafka", Systems: append(systems, peers...), Cases: b.cases(measured), Flags: b.addFlags, Close: b.close, RunsNodes: true, HasTCP: true}
+	return runner.Suite{
+		Name: "kafka", Systems: append(systems, peers...), Cases: b.cases(measured), Flags: b.addFlags, Close: b.close,
+		RunsNodes: true, HasTCP: true,
+		AtDistance: "only the nodes are apart: the clients reach each of them without delay",
+	}
 }
 
 func (b *bench) addFlags(flags *flag.FlagSet) {
@@ -160,7 +174,8 @@ func (b *bench) cases(systems []string) (cases []runner.Case) {
 		if s.workload != failover && s.workload != tunedTransactor {
 			delete(c.Measure, fastKafka)
 		}
-		if s.emptyProducers > 0 || strings.HasSuffix(c.Name, "/allocated") { // Kafka has no ledger, and no heap of Go's
+		// Kafka has no ledger, and no heap of Go's. With zones, we are compared with ourselves.
+		if s.emptyProducers > 0 || strings.HasSuffix(c.Name, "/allocated") || s.hasZones {
 			maps.DeleteFunc(c.Measure, func(system string, _ runner.Measure) bool { return system != rivven })
 		}
 		c.Limits = limits[c.Name]
@@ -182,6 +197,9 @@ func (b *bench) cases(systems []string) (cases []runner.Case) {
 	for _, w := range []workload{randomBatches, spreadBatches, widestBatches, spreadRandom, widestRandom} {
 		add(runner.Case{Name: w.name, Unit: "1/s", Per: "1,000 records", Slow: true}, setup{workload: w}, w.round())
 	}
+	for _, w := range []workload{zonedBacklog, zonedBacklog.withRack()} {
+		add(runner.Case{Name: w.name, Unit: "1/s", Per: "1,000 records", Slow: true}, setup{workload: w}, w.round())
+	}
 	for _, w := range []workload{sparseFew, sparseMany} {
 		add(runner.Case{Name: w.name, Unit: "ms", Per: "1,000 records", Slow: true}, setup{workload: w}, (*session).drip)
 	}
@@ -199,6 +217,9 @@ func (b *bench) cases(systems []string) (cases []runner.Case) {
 	failures := func() int { return b.failures }
 	add(runner.Case{Name: "cut", Unit: "ms", Slow: true, Rounds: failures}, setup{workload: failover}, (*session).cut)
 	add(runner.Case{Name: "kill", Unit: "ms", Slow: true, Rounds: failures}, setup{workload: failover}, (*session).kill)
+	for i := range cases {
+		cases[i].LoopbackOnly = !strings.HasPrefix(cases[i].Name, zonedBacklog.name)
+	}
 	return cases
 }
 

@@ -55,6 +55,10 @@ var tables = []table{
 		{name: "sparse/3k", title: "the same in 3,000 partitions", delays: "its p50 and p99"},
 		{name: "burst/3k", title: "a burst of 24,000 records into 3,000 idle partitions"},
 	}},
+	{"racks", "kafka --distance cities", []column{ours}, []line{
+		{name: "backlog/240", title: "a backlog in 240 partitions, from their leaders"},
+		{name: "backlog/240/rack", title: "the same from one zone, with `client.rack`"},
+	}},
 	{"kafka-failover", "kafka --for 1s --warm-up 5s --failures 3", []column{ours, kafkas[1], {"kafka-fast", "Kafka with short timers"}}, []line{
 		{name: "kill", title: "the pause after a server is killed"},
 		{name: "cut", title: "the pause after a server goes silent"},

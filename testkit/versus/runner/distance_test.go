@@ -149,7 +149,7 @@ func TestADistanceCanLeaveTheDiskAlone(t *testing.T) {
 func TestFlagsOfADistance(t *testing.T) {
 	suites := []Suite{twoSystems(), distantSuite()}
 	for line, want := range map[string]string{
-		"far --distance moon":               "want zones or regions",
+		"far --distance moon":               "want zones, cities or regions",
 		"ring --distance zones":             "suite ring can't run at a distance",
 		"far --distance zones --case local": "case local can't run at a distance",
 		"far --real-disk":                   "--real-disk needs --distance",

@@ -89,7 +89,7 @@ func parse(suites []Suite, args []string, stderr io.Writer) (Suite, Options, str
 	flags.StringVar(&systems, "system", "", "run only these systems, separated by commas")
 	flags.StringVar(&o.Profile, "profile", "", "write CPU profiles of all processes into this folder")
 	other := flags.String(before, "", "another build of this program, or for kafka of rivven-node, which takes turns with this one as the system \"before\"")
-	flags.Func("distance", "delay packets and syncs as between zones or regions; needs Linux and root", func(name string) (err error) {
+	flags.Func("distance", "delay packets and syncs as between zones, cities or regions; needs Linux and root", func(name string) (err error) {
 		o.distance, err = distance.Parse(name)
 		return err
 	})

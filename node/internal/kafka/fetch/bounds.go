@@ -48,9 +48,32 @@ func (q pageQuery) boundsKey() boundsKey { return boundsKey{q.key, q.wantsAll} }
 // has no room for, and asking the leaders of a thousand partitions each time would cost more than the reading. An entry is
 // never replaced by one that was confirmed earlier.
 type boundsCache struct {
-	mu      sync.Mutex
-	byKey   map[boundsKey]logBounds
+	mu    sync.Mutex
+	byKey map[boundsKey]logBounds
+	// known has the leaders' answers about the logs that a consumer hasn't read to their ends (leaders.go).
+	known   map[topic.Key]knownBounds
 	sweptAt time.Duration
+}
+
+func (bc *boundsCache) getKnown(key topic.Key) knownBounds {
+	bc.mu.Lock()
+	defer bc.mu.Unlock()
+	return bc.known[key]
+}
+
+func (bc *boundsCache) putKnown(key topic.Key, b knownBounds) {
+	bc.mu.Lock()
+	defer bc.mu.Unlock()
+	if bc.known == nil {
+		bc.known = map[topic.Key]knownBounds{}
+	}
+	bc.known[key] = b
+}
+
+func (bc *boundsCache) forgetKnown(key topic.Key) {
+	bc.mu.Lock()
+	defer bc.mu.Unlock()
+	delete(bc.known, key)
 }
 
 func (bc *boundsCache) get(key boundsKey) logBounds {
@@ -76,6 +99,7 @@ func (bc *boundsCache) expire(now time.Duration) {
 	defer bc.mu.Unlock()
 	if now-bc.sweptAt > boundsTTL/2 {
 		maps.DeleteFunc(bc.byKey, func(_ boundsKey, b logBounds) bool { return b.seenAt < bc.sweptAt })
+		maps.DeleteFunc(bc.known, func(_ topic.Key, b knownBounds) bool { return time.Since(b.askedAt) > boundsFreshFor })
 		bc.sweptAt = now
 	}
 }
@@ -84,6 +108,9 @@ func (bc *boundsCache) expire(now time.Duration) {
 // that has happened since trustsFrom. confirmedAt is the last confirmation that the caller knows of.
 func (f *fetchRequest) readConfirmed(ctx context.Context, q pageQuery, limit int, confirmedAt time.Duration) (*page, error) {
 	confirmedAt = max(confirmedAt, f.bounds.get(q.boundsKey()).confirmedAt)
+	if !q.known.IsZero() { // the page may end where the leader has said, so a later confirmation doesn't count
+		confirmedAt = q.known.confirmedAt
+	}
 	if confirmedAt < f.trustsFrom {
 		start, end, err := f.Logs.Bounds(ctx, q.key.Topic, q.key.Partition)
 		if err != nil {
@@ -101,9 +128,9 @@ func (f *fetchRequest) readConfirmed(ctx context.Context, q pageQuery, limit int
 	return p, err
 }
 
-// fillMissingBounds gives bounds to the partitions that the request hasn't read. It asks the leaders about a few, chosen at
-// random so that all entries are renewed in time. For the others cached bounds will do, if they are younger than the
-// connection and don't tell the reader that it has reached the end.
+// fillMissingBounds gives bounds to the partitions that the request hasn't read. Cached bounds will do if they are younger
+// than the connection, and don't tell the reader that it has reached the end. It asks the leaders about the others, and
+// about some whose entries are no longer fresh, chosen at random so that all are renewed in time.
 //
 // Say that the cache has the high-water mark 500, and the log has grown to 520. A reader at 300 may be told 500, which only
 // understates its lag. A reader at 500 would conclude that it has read everything, so its leader is asked.
@@ -116,7 +143,7 @@ func (f *fetchRequest) fillMissingBounds() {
 		}
 		if b := f.bounds.get(s.boundsKey()); b.confirmedAt >= f.ConnectedAt() && b.highWaterMark > s.offset {
 			s.setBounds(b.start, b.highWaterMark)
-			if len(toAsk) >= wire.JobsAtOnce {
+			if len(toAsk) >= maxQuestions || f.Began-b.seenAt < boundsFreshFor {
 				continue
 			}
 		}
@@ -127,9 +154,14 @@ func (f *fetchRequest) fillMissingBounds() {
 	}
 	ctx, cancel := context.WithTimeout(f.Ctx, stragglerTimeout)
 	defer cancel()
+	f.askLeaders(ctx, toAsk)
 	var jobs []func()
 	for _, s := range toAsk {
-		jobs = append(jobs, func() { f.askForBounds(ctx, s) })
+		if start, end, ok := s.knownOffsets(); ok {
+			f.noteBounds(s, start, end, s.known.confirmedAt)
+		} else if s.answer.HighWatermark < 0 || len(jobs) < wire.JobsAtOnce {
+			jobs = append(jobs, func() { f.askForBounds(ctx, s) })
+		}
 	}
 	f.RunAll(jobs)
 }
@@ -145,12 +177,17 @@ func (f *fetchRequest) askForBounds(ctx context.Context, s *slot) {
 	case !s.hasEvents() && (s.offset < start.Offset || s.offset > end.Offset):
 		s.answer.ErrorCode = kerr.OffsetOutOfRange.Code
 	default:
-		s.setBounds(start.Offset, end.Offset)
-		s.confirmedAt = f.Began
-		f.bounds.put(s.boundsKey(), logBounds{start.Offset, end.Offset, f.Began, f.Began})
-		if s.offset == end.Offset { // so that the next request needn't ask
-			f.Tails.ensure(s, start.Offset, f.Call)
-		}
+		f.noteBounds(s, start.Offset, end.Offset, f.Began)
+	}
+}
+
+// noteBounds gives a slot the bounds that its leader has named.
+func (f *fetchRequest) noteBounds(s *slot, start, end uint64, confirmedAt time.Duration) {
+	s.setBounds(start, end)
+	s.confirmedAt = confirmedAt
+	f.bounds.put(s.boundsKey(), logBounds{start, end, confirmedAt, f.Began})
+	if s.offset == end { // so that the next request needn't ask
+		f.Tails.ensure(s, start, f.Call)
 	}
 }
 

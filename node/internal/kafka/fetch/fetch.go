@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -260,8 +261,10 @@ func (f *fetchRequest) collect() {
 			unread = append(unread, s)
 		}
 	}
-	if len(unread) > 0 {
-		f.readAll(unread)
+	for some := range slices.Chunk(unread, maxQuestions) {
+		if !f.readAll(f.askBeforeReading(some)) {
+			return
+		}
 	}
 }
 
@@ -278,8 +281,12 @@ func (f *fetchRequest) takeReaders(wanted int) (count int) {
 	return count
 }
 
-// readAll reads partitions without waiting for events, until the answer is full.
-func (f *fetchRequest) readAll(unread []*slot) {
+// readAll reads partitions without waiting for events, until the answer is full or the time is up. It reports whether
+// the request may read further partitions.
+func (f *fetchRequest) readAll(unread []*slot) bool {
+	if len(unread) == 0 {
+		return true
+	}
 	readers := f.takeReaders(min(len(unread), fetchReaders))
 	ctx, cancel := context.WithCancel(f.Ctx)
 	defer cancel()
@@ -301,9 +308,11 @@ func (f *fetchRequest) readAll(unread []*slot) {
 			}
 		}
 	})
-	if len(unread) > 0 && f.droppedPageBytes == 0 { // the client should ask for the rest at once
+	isCutShort := len(unread) > 0 || ctx.Err() != nil
+	if isCutShort && f.droppedPageBytes == 0 { // the client should ask for the rest at once
 		f.mustAnswerNow = true
 	}
+	return !isCutShort && f.droppedPageBytes == 0
 }
 
 // reserveNext takes the next partition from a list, and sets room aside for its page, so that no page is read only to be dropped.
@@ -372,6 +381,7 @@ func (f *fetchRequest) add(s *slot, p *page) {
 	switch {
 	case !p.isEmpty() && !f.take(s, p):
 	case p.isEmpty() || p.next >= p.highWaterMark:
+		f.bounds.forgetKnown(s.key) // whoever reads the log again should get what has come since
 		f.awaitMore(s, p.start)
 	default:
 		f.finishSlot(s) // waiting for min_bytes would only keep the client from the rest

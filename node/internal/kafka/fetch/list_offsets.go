@@ -37,11 +37,7 @@ func (h *Handlers) ListOffsets(c *wire.Call, r *kmsg.ListOffsetsRequest, out *km
 	defer cancel()
 	seeking, stop := context.WithTimeout(c.Ctx, seekTimeout)
 	defer stop()
-	var stableEnd stableEndFinder
-	if r.IsolationLevel != readUncommitted {
-		stableEnd = topiclog.RawOf(h.Logs).StableEnds()
-	}
-	var jobs []func()
+	var queries []offsetQuery
 	for _, t := range r.Topics {
 		lookup := cluster.Lookup{Topics: h.Topics, Name: t.Topic}
 		if c.IsRedirecting() {
@@ -58,17 +54,66 @@ func (h *Handlers) ListOffsets(c *wire.Call, r *kmsg.ListOffsetsRequest, out *km
 				Partition: p.Partition, ErrorCode: errcode.Of(err, kerr.NotLeaderForPartition), Timestamp: records.NoTimestamp, Offset: -1, LeaderEpoch: records.NoEpoch,
 			}
 			if err == nil {
-				ctx, millis := ctx, p.Timestamp
-				if millis != latest && millis != earliest {
-					ctx = seeking
-				}
-				jobs = append(jobs, func() {
-					answer.ErrorCode = errcode.Of(h.findOffset(ctx, c, info.Key(answer.Partition), millis, stableEnd, answer), kerr.NotLeaderForPartition)
-				})
+				queries = append(queries, offsetQuery{key: info.Key(p.Partition), millis: p.Timestamp, answer: answer})
 			}
 		}
 	}
+	wantsAll := r.IsolationLevel == readUncommitted
+	queries, known := h.answerAtOnce(ctx, queries, wantsAll)
+	var stableEnd stableEndFinder
+	if !wantsAll {
+		stableEnd = topiclog.RawOf(h.Logs).StableEnds(known...)
+	}
+	var jobs []func()
+	for _, q := range queries {
+		ctx := ctx
+		if q.isSearch() {
+			ctx = seeking
+		}
+		jobs = append(jobs, func() {
+			err := h.findOffset(ctx, c, q.key, q.millis, stableEnd, q.answer)
+			q.answer.ErrorCode = errcode.Of(err, kerr.NotLeaderForPartition)
+		})
+	}
 	c.RunAll(jobs)
+}
+
+// An offsetQuery is one partition of a ListOffsets request.
+type offsetQuery struct {
+	key    topic.Key
+	millis int64
+	answer *kmsg.ListOffsetsResponseTopicPartition
+}
+
+func (q offsetQuery) isSearch() bool { return q.millis != latest && q.millis != earliest }
+
+// answerAtOnce answers the queries for bounds with one request to each leader. It returns the queries that need more,
+// and what the leaders have said.
+func (h *Handlers) answerAtOnce(
+	ctx context.Context, queries []offsetQuery, wantsAll bool,
+) (rest []offsetQuery, known []topiclog.LeaderBounds) {
+	var asked []offsetQuery
+	var questions []topiclog.BoundsQuestion
+	for _, q := range queries {
+		if q.isSearch() || h.Topics.HasNoLeader(q.key) {
+			rest = append(rest, q)
+			continue
+		}
+		asked = append(asked, q)
+		questions = append(questions, topiclog.BoundsQuestion{Key: q.key, ForStableEnd: q.millis == latest && !wantsAll})
+	}
+	known = topiclog.RawOf(h.Logs).AskLeaders(ctx, questions)
+	for i, q := range asked {
+		switch start, end, ok := known[i].Offsets(); {
+		case !ok || questions[i].ForStableEnd:
+			rest = append(rest, q)
+		case q.millis == earliest:
+			q.answer.Offset = int64(start)
+		default:
+			q.answer.Offset = int64(end)
+		}
+	}
+	return rest, known
 }
 
 // stableEndFinder is nil for a client that wants all records.

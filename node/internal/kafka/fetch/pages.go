@@ -42,6 +42,8 @@ type pageQuery struct {
 	newestCodec kafkabatch.Codec
 	// isFollowUp and wantsAll are the fields of kafkabatch.Reading. wantsAll stands for the isolation level read_uncommitted.
 	isFollowUp, wantsAll bool
+	// known is what the leader has said in the present round (leaders.go).
+	known knownBounds
 }
 
 // readPage asks the log for maxBytes, and returns at most limit, but always one batch if there is any.
@@ -76,7 +78,6 @@ func readPage(ctx context.Context, logs *topiclog.Client, q pageQuery, limit int
 func (q pageQuery) fetch(
 	ctx context.Context, logs *topiclog.Client, wait time.Duration, memory *buffers.Set,
 ) (topiclog.Page, []kafkabatch.Stored, error) {
-	from := topiclog.Cursor{TopicID: q.key.TopicID, Offset: q.offset}
 	how := kafkabatch.Reading{
 		MaxBytes:     q.maxBytes,
 		Wait:         wait,
@@ -87,12 +88,12 @@ func (q pageQuery) fetch(
 		StaysInZone:  true,
 		Memory:       memory,
 	}
-	events, kept, err := topiclog.RawOf(logs).Fetch(ctx, q.key.Topic, q.key.Partition, from, how)
+	events, kept, err := topiclog.RawOf(logs).FetchWithin(ctx, q.known.LeaderBounds, q.key, q.offset, how)
 	if !slices.ContainsFunc(kept, func(b kafkabatch.Stored) bool { return b.Codec() > q.newestCodec }) {
 		return events, kept, err
 	}
 	how.KeepsBatches = false
-	return topiclog.RawOf(logs).Fetch(ctx, q.key.Topic, q.key.Partition, from, how)
+	return topiclog.RawOf(logs).FetchWithin(ctx, q.known.LeaderBounds, q.key, q.offset, how)
 }
 
 // encodePage puts events and stored batches together in the order of their offsets. The read has begun at offset.

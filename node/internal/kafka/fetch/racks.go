@@ -17,11 +17,23 @@ func (f *fetchRequest) redirect(rack string) {
 	view := f.Brokers.ForListener(f.ListenerIndex())
 	ctx, cancel := context.WithTimeout(f.Ctx, stragglerTimeout)
 	defer cancel()
-	var jobs []func()
+	var elsewhere []*slot
+	var brokers []int32
 	for i := range f.slots {
 		s := &f.slots[i]
 		if broker, isBetter := view.ReplicaIn(rack, s.key); isBetter && f.Topics.OutageOf(s.key) == "" {
-			jobs = append(jobs, func() { f.sendTo(ctx, s, broker) })
+			elsewhere = append(elsewhere, s)
+			brokers = append(brokers, broker)
+		}
+	}
+	f.askLeaders(ctx, elsewhere)
+	var jobs []func()
+	for i, s := range elsewhere {
+		if start, end, ok := s.knownOffsets(); ok {
+			s.setBounds(start, end)
+			s.answer.PreferredReadReplica = brokers[i]
+		} else {
+			jobs = append(jobs, func() { f.sendTo(ctx, s, brokers[i]) })
 		}
 	}
 	f.RunAll(jobs)

@@ -162,6 +162,7 @@ func (ts *Tails) EndAll(key topic.Key) {
 }
 
 func (ts *Tails) run(ctx context.Context, t *tail, q pageQuery) {
+	q.known = knownBounds{} // only the leader knows what has come since
 	for {
 		p, err := readPage(ctx, ts.Logs, q, withOverhead(q.maxBytes), tailWait)
 		if err != nil { // a request's own read will find the error too

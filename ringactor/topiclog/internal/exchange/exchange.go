@@ -66,6 +66,8 @@ type exchange struct {
 	replies map[uint64]reply
 	// relaying is the size of the requests that this node has passed on, and that have no answer yet.
 	relaying int
+	// openQuestions counts those that wait for the replicas (questions.go).
+	openQuestions int
 	// flushing means that a flush is in the mailbox. All that arrives before it shares its frames.
 	flushing bool
 	alarm    actors.Alarm
@@ -127,6 +129,9 @@ func (e *exchange) Receive(ctx actor.Context) {
 	case *Await:
 		e.node, e.awaited[m.Request.Ticket] = cmp.Or(m.Request.Node, e.node), ctx.Sender()
 		ctx.RequestWithCustomSender(m.To, m.Request, ctx.Sender())
+	case *AskAll:
+		caller := ctx.Sender()
+		askAll(ctx, m.Requests, m.Timeout, func(answers Answers) { ctx.Send(caller, answers) })
 	case *Submit:
 		e.link(ctx, m.to).submit(ctx, m)
 	case *Forget:
@@ -149,6 +154,7 @@ func (e *exchange) start(ctx actor.Context) {
 	id, metrics := system.Env().NewID(), system.Metrics()
 	e.env, e.session, e.links, e.flushing = system.Env(), binary.LittleEndian.Uint64(id[:])|1, nil, false
 	e.replies = map[uint64]reply{}
+	e.openQuestions = 0
 	e.limiter.change(e.limiter.limiter.Forget)
 	e.queuedBytes = metrics.Gauge("rivven_topiclog_queued_bytes", "Bytes of batches, appends and pages that wait for their turn on the links to other nodes.")
 	e.relayed = metrics.Counter("rivven_topiclog_relayed_total", "Requests that this node has passed on to the leader of a log, because their senders couldn't reach it.")

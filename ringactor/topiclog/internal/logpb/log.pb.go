@@ -291,8 +291,10 @@ type Request struct {
 	CleanerEpoch uint64 `protobuf:"varint,20,opt,name=cleaner_epoch,json=cleanerEpoch,proto3" json:"cleaner_epoch,omitempty"`
 	// The bounds come with Undecided.
 	WantsUndecided bool `protobuf:"varint,21,opt,name=wants_undecided,json=wantsUndecided,proto3" json:"wants_undecided,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// It asks for the bounds of all these logs instead. The answer comes after timeout_ms at the latest.
+	Questions     []*Question `protobuf:"bytes,30,rep,name=questions,proto3" json:"questions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Request) Reset() {
@@ -472,6 +474,143 @@ func (x *Request) GetWantsUndecided() bool {
 	return false
 }
 
+func (x *Request) GetQuestions() []*Question {
+	if x != nil {
+		return x.Questions
+	}
+	return nil
+}
+
+// Question has those fields of a Request that ask for the bounds of one log.
+type Question struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	TopicId        string                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	Partition      uint32                 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	Hint           bool                   `protobuf:"varint,3,opt,name=hint,proto3" json:"hint,omitempty"`
+	WantsUndecided bool                   `protobuf:"varint,4,opt,name=wants_undecided,json=wantsUndecided,proto3" json:"wants_undecided,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *Question) Reset() {
+	*x = Question{}
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Question) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Question) ProtoMessage() {}
+
+func (x *Question) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Question.ProtoReflect.Descriptor instead.
+func (*Question) Descriptor() ([]byte, []int) {
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Question) GetTopicId() string {
+	if x != nil {
+		return x.TopicId
+	}
+	return ""
+}
+
+func (x *Question) GetPartition() uint32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *Question) GetHint() bool {
+	if x != nil {
+		return x.Hint
+	}
+	return false
+}
+
+func (x *Question) GetWantsUndecided() bool {
+	if x != nil {
+		return x.WantsUndecided
+	}
+	return false
+}
+
+// Bounds has those fields of an Answer. It is empty if the replica has refused, or hasn't answered in time.
+type Bounds struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Start         *Mark                  `protobuf:"bytes,1,opt,name=start,proto3" json:"start,omitempty"`
+	End           *Mark                  `protobuf:"bytes,2,opt,name=end,proto3" json:"end,omitempty"`
+	Undecided     *Undecided             `protobuf:"bytes,3,opt,name=undecided,proto3" json:"undecided,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Bounds) Reset() {
+	*x = Bounds{}
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Bounds) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Bounds) ProtoMessage() {}
+
+func (x *Bounds) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Bounds.ProtoReflect.Descriptor instead.
+func (*Bounds) Descriptor() ([]byte, []int) {
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Bounds) GetStart() *Mark {
+	if x != nil {
+		return x.Start
+	}
+	return nil
+}
+
+func (x *Bounds) GetEnd() *Mark {
+	if x != nil {
+		return x.End
+	}
+	return nil
+}
+
+func (x *Bounds) GetUndecided() *Undecided {
+	if x != nil {
+		return x.Undecided
+	}
+	return nil
+}
+
 // SkipOlder asks how far the records from an offset on are older than a time, by their producers' clocks. The answer's at may
 // fall short of that, because a leader reads only a few megabytes at once.
 type SkipOlder struct {
@@ -484,7 +623,7 @@ type SkipOlder struct {
 
 func (x *SkipOlder) Reset() {
 	*x = SkipOlder{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[3]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -496,7 +635,7 @@ func (x *SkipOlder) String() string {
 func (*SkipOlder) ProtoMessage() {}
 
 func (x *SkipOlder) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[3]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -509,7 +648,7 @@ func (x *SkipOlder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SkipOlder.ProtoReflect.Descriptor instead.
 func (*SkipOlder) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{3}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *SkipOlder) GetFrom() uint64 {
@@ -542,7 +681,7 @@ type Export struct {
 
 func (x *Export) Reset() {
 	*x = Export{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[4]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -554,7 +693,7 @@ func (x *Export) String() string {
 func (*Export) ProtoMessage() {}
 
 func (x *Export) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[4]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -567,7 +706,7 @@ func (x *Export) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Export.ProtoReflect.Descriptor instead.
 func (*Export) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{4}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Export) GetAfter() *Mark {
@@ -619,7 +758,7 @@ type Append struct {
 
 func (x *Append) Reset() {
 	*x = Append{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[5]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -631,7 +770,7 @@ func (x *Append) String() string {
 func (*Append) ProtoMessage() {}
 
 func (x *Append) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[5]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -644,7 +783,7 @@ func (x *Append) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Append.ProtoReflect.Descriptor instead.
 func (*Append) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{5}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Append) GetBatch() *Batch {
@@ -735,7 +874,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[6]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -747,7 +886,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[6]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -760,7 +899,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{6}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Outcome) GetEpoch() uint64 {
@@ -840,7 +979,7 @@ type Read struct {
 
 func (x *Read) Reset() {
 	*x = Read{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[7]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -852,7 +991,7 @@ func (x *Read) String() string {
 func (*Read) ProtoMessage() {}
 
 func (x *Read) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[7]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -865,7 +1004,7 @@ func (x *Read) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Read.ProtoReflect.Descriptor instead.
 func (*Read) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{7}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Read) GetFrom() *Mark {
@@ -959,14 +1098,15 @@ type Answer struct {
 	Bytes         int64      `protobuf:"varint,11,opt,name=bytes,proto3" json:"bytes,omitempty"` // of the whole log, for an Export
 	Peak          uint64     `protobuf:"varint,12,opt,name=peak,proto3" json:"peak,omitempty"`   // for SkipOlder: an offset that probably lies shortly before the highest time
 	Undecided     *Undecided `protobuf:"bytes,13,opt,name=undecided,proto3" json:"undecided,omitempty"`
-	Floor         uint64     `protobuf:"varint,14,opt,name=floor,proto3" json:"floor,omitempty"` // for an Export, whose start is that of the stored batches
+	Floor         uint64     `protobuf:"varint,14,opt,name=floor,proto3" json:"floor,omitempty"`  // for an Export, whose start is that of the stored batches
+	Bounds        []*Bounds  `protobuf:"bytes,30,rep,name=bounds,proto3" json:"bounds,omitempty"` // one for each Question
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[8]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -978,7 +1118,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[8]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -991,7 +1131,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{8}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Answer) GetStart() *Mark {
@@ -1092,6 +1232,13 @@ func (x *Answer) GetFloor() uint64 {
 	return 0
 }
 
+func (x *Answer) GetBounds() []*Bounds {
+	if x != nil {
+		return x.Bounds
+	}
+	return nil
+}
+
 // Undecided says where a log may have records of open or lost transactions.
 type Undecided struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1106,7 +1253,7 @@ type Undecided struct {
 
 func (x *Undecided) Reset() {
 	*x = Undecided{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[9]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1118,7 +1265,7 @@ func (x *Undecided) String() string {
 func (*Undecided) ProtoMessage() {}
 
 func (x *Undecided) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[9]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1131,7 +1278,7 @@ func (x *Undecided) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Undecided.ProtoReflect.Descriptor instead.
 func (*Undecided) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{9}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Undecided) GetFirsts() []*FirstRecord {
@@ -1165,7 +1312,7 @@ type FirstRecord struct {
 
 func (x *FirstRecord) Reset() {
 	*x = FirstRecord{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[10]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1177,7 +1324,7 @@ func (x *FirstRecord) String() string {
 func (*FirstRecord) ProtoMessage() {}
 
 func (x *FirstRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[10]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1190,7 +1337,7 @@ func (x *FirstRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FirstRecord.ProtoReflect.Descriptor instead.
 func (*FirstRecord) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{10}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *FirstRecord) GetTransaction() uint64 {
@@ -1218,7 +1365,7 @@ type Place struct {
 
 func (x *Place) Reset() {
 	*x = Place{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[11]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1230,7 +1377,7 @@ func (x *Place) String() string {
 func (*Place) ProtoMessage() {}
 
 func (x *Place) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[11]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1243,7 +1390,7 @@ func (x *Place) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Place.ProtoReflect.Descriptor instead.
 func (*Place) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{11}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Place) GetMark() *Mark {
@@ -1277,7 +1424,7 @@ type Gap struct {
 
 func (x *Gap) Reset() {
 	*x = Gap{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[12]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1289,7 +1436,7 @@ func (x *Gap) String() string {
 func (*Gap) ProtoMessage() {}
 
 func (x *Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[12]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1302,7 +1449,7 @@ func (x *Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gap.ProtoReflect.Descriptor instead.
 func (*Gap) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{12}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Gap) GetFrom() *Place {
@@ -1354,7 +1501,7 @@ type Mend struct {
 
 func (x *Mend) Reset() {
 	*x = Mend{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[13]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1366,7 +1513,7 @@ func (x *Mend) String() string {
 func (*Mend) ProtoMessage() {}
 
 func (x *Mend) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[13]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1379,7 +1526,7 @@ func (x *Mend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mend.ProtoReflect.Descriptor instead.
 func (*Mend) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{13}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Mend) GetGap() *Gap {
@@ -1420,7 +1567,7 @@ type Patch struct {
 
 func (x *Patch) Reset() {
 	*x = Patch{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[14]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1432,7 +1579,7 @@ func (x *Patch) String() string {
 func (*Patch) ProtoMessage() {}
 
 func (x *Patch) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[14]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1445,7 +1592,7 @@ func (x *Patch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Patch.ProtoReflect.Descriptor instead.
 func (*Patch) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{14}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Patch) GetBatches() []*Batch {
@@ -1498,7 +1645,7 @@ type Stamps struct {
 
 func (x *Stamps) Reset() {
 	*x = Stamps{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[15]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1510,7 +1657,7 @@ func (x *Stamps) String() string {
 func (*Stamps) ProtoMessage() {}
 
 func (x *Stamps) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[15]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1523,7 +1670,7 @@ func (x *Stamps) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stamps.ProtoReflect.Descriptor instead.
 func (*Stamps) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{15}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Stamps) GetBatches() []*Batch {
@@ -1558,7 +1705,7 @@ type Memo struct {
 
 func (x *Memo) Reset() {
 	*x = Memo{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[16]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1570,7 +1717,7 @@ func (x *Memo) String() string {
 func (*Memo) ProtoMessage() {}
 
 func (x *Memo) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[16]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1583,7 +1730,7 @@ func (x *Memo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Memo.ProtoReflect.Descriptor instead.
 func (*Memo) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{16}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Memo) GetStamps() *Stamps {
@@ -1634,7 +1781,7 @@ type Frame struct {
 
 func (x *Frame) Reset() {
 	*x = Frame{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[17]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1646,7 +1793,7 @@ func (x *Frame) String() string {
 func (*Frame) ProtoMessage() {}
 
 func (x *Frame) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[17]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1659,7 +1806,7 @@ func (x *Frame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Frame.ProtoReflect.Descriptor instead.
 func (*Frame) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{17}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Frame) GetNode() uint64 {
@@ -1793,7 +1940,7 @@ type Part struct {
 
 func (x *Part) Reset() {
 	*x = Part{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[18]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1805,7 +1952,7 @@ func (x *Part) String() string {
 func (*Part) ProtoMessage() {}
 
 func (x *Part) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[18]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1818,7 +1965,7 @@ func (x *Part) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Part.ProtoReflect.Descriptor instead.
 func (*Part) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{18}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Part) GetSlot() uint32 {
@@ -1853,7 +2000,7 @@ type Reply struct {
 
 func (x *Reply) Reset() {
 	*x = Reply{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[19]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1865,7 +2012,7 @@ func (x *Reply) String() string {
 func (*Reply) ProtoMessage() {}
 
 func (x *Reply) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[19]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1878,7 +2025,7 @@ func (x *Reply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reply.ProtoReflect.Descriptor instead.
 func (*Reply) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{19}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Reply) GetTickets() []uint64 {
@@ -1909,7 +2056,7 @@ type Receipt struct {
 
 func (x *Receipt) Reset() {
 	*x = Receipt{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[20]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1921,7 +2068,7 @@ func (x *Receipt) String() string {
 func (*Receipt) ProtoMessage() {}
 
 func (x *Receipt) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[20]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1934,7 +2081,7 @@ func (x *Receipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
 func (*Receipt) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{20}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Receipt) GetSession() uint64 {
@@ -1980,7 +2127,7 @@ type Note struct {
 
 func (x *Note) Reset() {
 	*x = Note{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[21]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1992,7 +2139,7 @@ func (x *Note) String() string {
 func (*Note) ProtoMessage() {}
 
 func (x *Note) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[21]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2005,7 +2152,7 @@ func (x *Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Note.ProtoReflect.Descriptor instead.
 func (*Note) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{21}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Note) GetTopicId() string {
@@ -2075,7 +2222,7 @@ type Order struct {
 
 func (x *Order) Reset() {
 	*x = Order{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[22]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2087,7 +2234,7 @@ func (x *Order) String() string {
 func (*Order) ProtoMessage() {}
 
 func (x *Order) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[22]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2100,7 +2247,7 @@ func (x *Order) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Order.ProtoReflect.Descriptor instead.
 func (*Order) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{22}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Order) GetRound() uint64 {
@@ -2219,7 +2366,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[23]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2231,7 +2378,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[23]
+	mi := &file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2244,7 +2391,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{23}
+	return file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Report) GetId() uint64 {
@@ -2347,7 +2494,7 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\tlatest_ms\x18\n" +
 	" \x01(\x03R\blatestMs\x12%\n" +
 	"\vtransaction\x18\v \x01(\x04H\x00R\vtransaction\x88\x01\x01B\x0e\n" +
-	"\f_transaction\"\x89\x06\n" +
+	"\f_transaction\"\xc5\x06\n" +
 	"\aRequest\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\tR\atopicId\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x122\n" +
@@ -2375,9 +2522,19 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\n" +
 	"skip_older\x18\x13 \x01(\v2\x1d.rivven.topiclog.v1.SkipOlderR\tskipOlder\x12#\n" +
 	"\rcleaner_epoch\x18\x14 \x01(\x04R\fcleanerEpoch\x12'\n" +
-	"\x0fwants_undecided\x18\x15 \x01(\bR\x0ewantsUndecidedB\n" +
+	"\x0fwants_undecided\x18\x15 \x01(\bR\x0ewantsUndecided\x12:\n" +
+	"\tquestions\x18\x1e \x03(\v2\x1c.rivven.topiclog.v1.QuestionR\tquestionsB\n" +
 	"\n" +
-	"\b_seek_ms\"/\n" +
+	"\b_seek_ms\"\x80\x01\n" +
+	"\bQuestion\x12\x19\n" +
+	"\btopic_id\x18\x01 \x01(\tR\atopicId\x12\x1c\n" +
+	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x12\n" +
+	"\x04hint\x18\x03 \x01(\bR\x04hint\x12'\n" +
+	"\x0fwants_undecided\x18\x04 \x01(\bR\x0ewantsUndecided\"\xa1\x01\n" +
+	"\x06Bounds\x12.\n" +
+	"\x05start\x18\x01 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x05start\x12*\n" +
+	"\x03end\x18\x02 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x03end\x12;\n" +
+	"\tundecided\x18\x03 \x01(\v2\x1d.rivven.topiclog.v1.UndecidedR\tundecided\"/\n" +
 	"\tSkipOlder\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02ms\x18\x02 \x01(\x03R\x02ms\"\x90\x01\n" +
@@ -2422,7 +2579,7 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\rskips_records\x18\n" +
 	" \x01(\bR\fskipsRecordsB\n" +
 	"\n" +
-	"\b_wait_ms\"\x9d\x04\n" +
+	"\b_wait_ms\"\xd1\x04\n" +
 	"\x06Answer\x12.\n" +
 	"\x05start\x18\x01 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x05start\x12*\n" +
 	"\x03end\x18\x02 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x03end\x12(\n" +
@@ -2438,7 +2595,8 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\x05bytes\x18\v \x01(\x03R\x05bytes\x12\x12\n" +
 	"\x04peak\x18\f \x01(\x04R\x04peak\x12;\n" +
 	"\tundecided\x18\r \x01(\v2\x1d.rivven.topiclog.v1.UndecidedR\tundecided\x12\x14\n" +
-	"\x05floor\x18\x0e \x01(\x04R\x05floor\"\x86\x01\n" +
+	"\x05floor\x18\x0e \x01(\x04R\x05floor\x122\n" +
+	"\x06bounds\x18\x1e \x03(\v2\x1a.rivven.topiclog.v1.BoundsR\x06bounds\"\x86\x01\n" +
 	"\tUndecided\x127\n" +
 	"\x06firsts\x18\x01 \x03(\v2\x1f.rivven.topiclog.v1.FirstRecordR\x06firsts\x12!\n" +
 	"\funknown_from\x18\x02 \x01(\x04R\vunknownFrom\x12\x1d\n" +
@@ -2563,93 +2721,100 @@ func file_ringactor_topiclog_internal_logpb_log_proto_rawDescGZIP() []byte {
 }
 
 var file_ringactor_topiclog_internal_logpb_log_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_ringactor_topiclog_internal_logpb_log_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_ringactor_topiclog_internal_logpb_log_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_ringactor_topiclog_internal_logpb_log_proto_goTypes = []any{
 	(Room)(0),           // 0: rivven.topiclog.v1.Room
 	(*Mark)(nil),        // 1: rivven.topiclog.v1.Mark
 	(*Batch)(nil),       // 2: rivven.topiclog.v1.Batch
 	(*Request)(nil),     // 3: rivven.topiclog.v1.Request
-	(*SkipOlder)(nil),   // 4: rivven.topiclog.v1.SkipOlder
-	(*Export)(nil),      // 5: rivven.topiclog.v1.Export
-	(*Append)(nil),      // 6: rivven.topiclog.v1.Append
-	(*Outcome)(nil),     // 7: rivven.topiclog.v1.Outcome
-	(*Read)(nil),        // 8: rivven.topiclog.v1.Read
-	(*Answer)(nil),      // 9: rivven.topiclog.v1.Answer
-	(*Undecided)(nil),   // 10: rivven.topiclog.v1.Undecided
-	(*FirstRecord)(nil), // 11: rivven.topiclog.v1.FirstRecord
-	(*Place)(nil),       // 12: rivven.topiclog.v1.Place
-	(*Gap)(nil),         // 13: rivven.topiclog.v1.Gap
-	(*Mend)(nil),        // 14: rivven.topiclog.v1.Mend
-	(*Patch)(nil),       // 15: rivven.topiclog.v1.Patch
-	(*Stamps)(nil),      // 16: rivven.topiclog.v1.Stamps
-	(*Memo)(nil),        // 17: rivven.topiclog.v1.Memo
-	(*Frame)(nil),       // 18: rivven.topiclog.v1.Frame
-	(*Part)(nil),        // 19: rivven.topiclog.v1.Part
-	(*Reply)(nil),       // 20: rivven.topiclog.v1.Reply
-	(*Receipt)(nil),     // 21: rivven.topiclog.v1.Receipt
-	(*Note)(nil),        // 22: rivven.topiclog.v1.Note
-	(*Order)(nil),       // 23: rivven.topiclog.v1.Order
-	(*Report)(nil),      // 24: rivven.topiclog.v1.Report
+	(*Question)(nil),    // 4: rivven.topiclog.v1.Question
+	(*Bounds)(nil),      // 5: rivven.topiclog.v1.Bounds
+	(*SkipOlder)(nil),   // 6: rivven.topiclog.v1.SkipOlder
+	(*Export)(nil),      // 7: rivven.topiclog.v1.Export
+	(*Append)(nil),      // 8: rivven.topiclog.v1.Append
+	(*Outcome)(nil),     // 9: rivven.topiclog.v1.Outcome
+	(*Read)(nil),        // 10: rivven.topiclog.v1.Read
+	(*Answer)(nil),      // 11: rivven.topiclog.v1.Answer
+	(*Undecided)(nil),   // 12: rivven.topiclog.v1.Undecided
+	(*FirstRecord)(nil), // 13: rivven.topiclog.v1.FirstRecord
+	(*Place)(nil),       // 14: rivven.topiclog.v1.Place
+	(*Gap)(nil),         // 15: rivven.topiclog.v1.Gap
+	(*Mend)(nil),        // 16: rivven.topiclog.v1.Mend
+	(*Patch)(nil),       // 17: rivven.topiclog.v1.Patch
+	(*Stamps)(nil),      // 18: rivven.topiclog.v1.Stamps
+	(*Memo)(nil),        // 19: rivven.topiclog.v1.Memo
+	(*Frame)(nil),       // 20: rivven.topiclog.v1.Frame
+	(*Part)(nil),        // 21: rivven.topiclog.v1.Part
+	(*Reply)(nil),       // 22: rivven.topiclog.v1.Reply
+	(*Receipt)(nil),     // 23: rivven.topiclog.v1.Receipt
+	(*Note)(nil),        // 24: rivven.topiclog.v1.Note
+	(*Order)(nil),       // 25: rivven.topiclog.v1.Order
+	(*Report)(nil),      // 26: rivven.topiclog.v1.Report
 }
 var file_ringactor_topiclog_internal_logpb_log_proto_depIdxs = []int32{
-	6,  // 0: rivven.topiclog.v1.Request.append:type_name -> rivven.topiclog.v1.Append
-	8,  // 1: rivven.topiclog.v1.Request.read:type_name -> rivven.topiclog.v1.Read
+	8,  // 0: rivven.topiclog.v1.Request.append:type_name -> rivven.topiclog.v1.Append
+	10, // 1: rivven.topiclog.v1.Request.read:type_name -> rivven.topiclog.v1.Read
 	1,  // 2: rivven.topiclog.v1.Request.trim:type_name -> rivven.topiclog.v1.Mark
-	6,  // 3: rivven.topiclog.v1.Request.appends:type_name -> rivven.topiclog.v1.Append
-	14, // 4: rivven.topiclog.v1.Request.mend:type_name -> rivven.topiclog.v1.Mend
-	5,  // 5: rivven.topiclog.v1.Request.export:type_name -> rivven.topiclog.v1.Export
-	4,  // 6: rivven.topiclog.v1.Request.skip_older:type_name -> rivven.topiclog.v1.SkipOlder
-	1,  // 7: rivven.topiclog.v1.Export.after:type_name -> rivven.topiclog.v1.Mark
-	1,  // 8: rivven.topiclog.v1.Export.through:type_name -> rivven.topiclog.v1.Mark
-	2,  // 9: rivven.topiclog.v1.Append.batch:type_name -> rivven.topiclog.v1.Batch
-	1,  // 10: rivven.topiclog.v1.Append.floor:type_name -> rivven.topiclog.v1.Mark
-	1,  // 11: rivven.topiclog.v1.Read.from:type_name -> rivven.topiclog.v1.Mark
-	1,  // 12: rivven.topiclog.v1.Read.high:type_name -> rivven.topiclog.v1.Mark
-	1,  // 13: rivven.topiclog.v1.Answer.start:type_name -> rivven.topiclog.v1.Mark
-	1,  // 14: rivven.topiclog.v1.Answer.end:type_name -> rivven.topiclog.v1.Mark
-	1,  // 15: rivven.topiclog.v1.Answer.at:type_name -> rivven.topiclog.v1.Mark
-	2,  // 16: rivven.topiclog.v1.Answer.batches:type_name -> rivven.topiclog.v1.Batch
-	7,  // 17: rivven.topiclog.v1.Answer.outcomes:type_name -> rivven.topiclog.v1.Outcome
-	13, // 18: rivven.topiclog.v1.Answer.gap:type_name -> rivven.topiclog.v1.Gap
-	15, // 19: rivven.topiclog.v1.Answer.patch:type_name -> rivven.topiclog.v1.Patch
-	10, // 20: rivven.topiclog.v1.Answer.undecided:type_name -> rivven.topiclog.v1.Undecided
-	11, // 21: rivven.topiclog.v1.Undecided.firsts:type_name -> rivven.topiclog.v1.FirstRecord
-	1,  // 22: rivven.topiclog.v1.Place.mark:type_name -> rivven.topiclog.v1.Mark
-	12, // 23: rivven.topiclog.v1.Gap.from:type_name -> rivven.topiclog.v1.Place
-	12, // 24: rivven.topiclog.v1.Gap.to:type_name -> rivven.topiclog.v1.Place
-	12, // 25: rivven.topiclog.v1.Gap.next:type_name -> rivven.topiclog.v1.Place
-	13, // 26: rivven.topiclog.v1.Mend.gap:type_name -> rivven.topiclog.v1.Gap
-	12, // 27: rivven.topiclog.v1.Mend.anchors:type_name -> rivven.topiclog.v1.Place
-	1,  // 28: rivven.topiclog.v1.Mend.writers_at:type_name -> rivven.topiclog.v1.Mark
-	2,  // 29: rivven.topiclog.v1.Patch.batches:type_name -> rivven.topiclog.v1.Batch
-	2,  // 30: rivven.topiclog.v1.Stamps.batches:type_name -> rivven.topiclog.v1.Batch
-	1,  // 31: rivven.topiclog.v1.Stamps.since:type_name -> rivven.topiclog.v1.Mark
-	16, // 32: rivven.topiclog.v1.Memo.stamps:type_name -> rivven.topiclog.v1.Stamps
-	13, // 33: rivven.topiclog.v1.Memo.gaps:type_name -> rivven.topiclog.v1.Gap
-	22, // 34: rivven.topiclog.v1.Frame.notes:type_name -> rivven.topiclog.v1.Note
-	21, // 35: rivven.topiclog.v1.Frame.live_receipt:type_name -> rivven.topiclog.v1.Receipt
-	21, // 36: rivven.topiclog.v1.Frame.bulk_receipt:type_name -> rivven.topiclog.v1.Receipt
-	21, // 37: rivven.topiclog.v1.Frame.pages_receipt:type_name -> rivven.topiclog.v1.Receipt
-	20, // 38: rivven.topiclog.v1.Frame.replies:type_name -> rivven.topiclog.v1.Reply
-	19, // 39: rivven.topiclog.v1.Frame.part:type_name -> rivven.topiclog.v1.Part
-	3,  // 40: rivven.topiclog.v1.Frame.request:type_name -> rivven.topiclog.v1.Request
-	9,  // 41: rivven.topiclog.v1.Reply.answer:type_name -> rivven.topiclog.v1.Answer
-	23, // 42: rivven.topiclog.v1.Note.order:type_name -> rivven.topiclog.v1.Order
-	24, // 43: rivven.topiclog.v1.Note.report:type_name -> rivven.topiclog.v1.Report
-	1,  // 44: rivven.topiclog.v1.Order.after:type_name -> rivven.topiclog.v1.Mark
-	2,  // 45: rivven.topiclog.v1.Order.batches:type_name -> rivven.topiclog.v1.Batch
-	1,  // 46: rivven.topiclog.v1.Order.truncate_to:type_name -> rivven.topiclog.v1.Mark
-	1,  // 47: rivven.topiclog.v1.Order.reset_to:type_name -> rivven.topiclog.v1.Mark
-	1,  // 48: rivven.topiclog.v1.Order.start:type_name -> rivven.topiclog.v1.Mark
-	16, // 49: rivven.topiclog.v1.Order.stamps:type_name -> rivven.topiclog.v1.Stamps
-	1,  // 50: rivven.topiclog.v1.Report.start:type_name -> rivven.topiclog.v1.Mark
-	1,  // 51: rivven.topiclog.v1.Report.end:type_name -> rivven.topiclog.v1.Mark
-	0,  // 52: rivven.topiclog.v1.Report.room:type_name -> rivven.topiclog.v1.Room
-	53, // [53:53] is the sub-list for method output_type
-	53, // [53:53] is the sub-list for method input_type
-	53, // [53:53] is the sub-list for extension type_name
-	53, // [53:53] is the sub-list for extension extendee
-	0,  // [0:53] is the sub-list for field type_name
+	8,  // 3: rivven.topiclog.v1.Request.appends:type_name -> rivven.topiclog.v1.Append
+	16, // 4: rivven.topiclog.v1.Request.mend:type_name -> rivven.topiclog.v1.Mend
+	7,  // 5: rivven.topiclog.v1.Request.export:type_name -> rivven.topiclog.v1.Export
+	6,  // 6: rivven.topiclog.v1.Request.skip_older:type_name -> rivven.topiclog.v1.SkipOlder
+	4,  // 7: rivven.topiclog.v1.Request.questions:type_name -> rivven.topiclog.v1.Question
+	1,  // 8: rivven.topiclog.v1.Bounds.start:type_name -> rivven.topiclog.v1.Mark
+	1,  // 9: rivven.topiclog.v1.Bounds.end:type_name -> rivven.topiclog.v1.Mark
+	12, // 10: rivven.topiclog.v1.Bounds.undecided:type_name -> rivven.topiclog.v1.Undecided
+	1,  // 11: rivven.topiclog.v1.Export.after:type_name -> rivven.topiclog.v1.Mark
+	1,  // 12: rivven.topiclog.v1.Export.through:type_name -> rivven.topiclog.v1.Mark
+	2,  // 13: rivven.topiclog.v1.Append.batch:type_name -> rivven.topiclog.v1.Batch
+	1,  // 14: rivven.topiclog.v1.Append.floor:type_name -> rivven.topiclog.v1.Mark
+	1,  // 15: rivven.topiclog.v1.Read.from:type_name -> rivven.topiclog.v1.Mark
+	1,  // 16: rivven.topiclog.v1.Read.high:type_name -> rivven.topiclog.v1.Mark
+	1,  // 17: rivven.topiclog.v1.Answer.start:type_name -> rivven.topiclog.v1.Mark
+	1,  // 18: rivven.topiclog.v1.Answer.end:type_name -> rivven.topiclog.v1.Mark
+	1,  // 19: rivven.topiclog.v1.Answer.at:type_name -> rivven.topiclog.v1.Mark
+	2,  // 20: rivven.topiclog.v1.Answer.batches:type_name -> rivven.topiclog.v1.Batch
+	9,  // 21: rivven.topiclog.v1.Answer.outcomes:type_name -> rivven.topiclog.v1.Outcome
+	15, // 22: rivven.topiclog.v1.Answer.gap:type_name -> rivven.topiclog.v1.Gap
+	17, // 23: rivven.topiclog.v1.Answer.patch:type_name -> rivven.topiclog.v1.Patch
+	12, // 24: rivven.topiclog.v1.Answer.undecided:type_name -> rivven.topiclog.v1.Undecided
+	5,  // 25: rivven.topiclog.v1.Answer.bounds:type_name -> rivven.topiclog.v1.Bounds
+	13, // 26: rivven.topiclog.v1.Undecided.firsts:type_name -> rivven.topiclog.v1.FirstRecord
+	1,  // 27: rivven.topiclog.v1.Place.mark:type_name -> rivven.topiclog.v1.Mark
+	14, // 28: rivven.topiclog.v1.Gap.from:type_name -> rivven.topiclog.v1.Place
+	14, // 29: rivven.topiclog.v1.Gap.to:type_name -> rivven.topiclog.v1.Place
+	14, // 30: rivven.topiclog.v1.Gap.next:type_name -> rivven.topiclog.v1.Place
+	15, // 31: rivven.topiclog.v1.Mend.gap:type_name -> rivven.topiclog.v1.Gap
+	14, // 32: rivven.topiclog.v1.Mend.anchors:type_name -> rivven.topiclog.v1.Place
+	1,  // 33: rivven.topiclog.v1.Mend.writers_at:type_name -> rivven.topiclog.v1.Mark
+	2,  // 34: rivven.topiclog.v1.Patch.batches:type_name -> rivven.topiclog.v1.Batch
+	2,  // 35: rivven.topiclog.v1.Stamps.batches:type_name -> rivven.topiclog.v1.Batch
+	1,  // 36: rivven.topiclog.v1.Stamps.since:type_name -> rivven.topiclog.v1.Mark
+	18, // 37: rivven.topiclog.v1.Memo.stamps:type_name -> rivven.topiclog.v1.Stamps
+	15, // 38: rivven.topiclog.v1.Memo.gaps:type_name -> rivven.topiclog.v1.Gap
+	24, // 39: rivven.topiclog.v1.Frame.notes:type_name -> rivven.topiclog.v1.Note
+	23, // 40: rivven.topiclog.v1.Frame.live_receipt:type_name -> rivven.topiclog.v1.Receipt
+	23, // 41: rivven.topiclog.v1.Frame.bulk_receipt:type_name -> rivven.topiclog.v1.Receipt
+	23, // 42: rivven.topiclog.v1.Frame.pages_receipt:type_name -> rivven.topiclog.v1.Receipt
+	22, // 43: rivven.topiclog.v1.Frame.replies:type_name -> rivven.topiclog.v1.Reply
+	21, // 44: rivven.topiclog.v1.Frame.part:type_name -> rivven.topiclog.v1.Part
+	3,  // 45: rivven.topiclog.v1.Frame.request:type_name -> rivven.topiclog.v1.Request
+	11, // 46: rivven.topiclog.v1.Reply.answer:type_name -> rivven.topiclog.v1.Answer
+	25, // 47: rivven.topiclog.v1.Note.order:type_name -> rivven.topiclog.v1.Order
+	26, // 48: rivven.topiclog.v1.Note.report:type_name -> rivven.topiclog.v1.Report
+	1,  // 49: rivven.topiclog.v1.Order.after:type_name -> rivven.topiclog.v1.Mark
+	2,  // 50: rivven.topiclog.v1.Order.batches:type_name -> rivven.topiclog.v1.Batch
+	1,  // 51: rivven.topiclog.v1.Order.truncate_to:type_name -> rivven.topiclog.v1.Mark
+	1,  // 52: rivven.topiclog.v1.Order.reset_to:type_name -> rivven.topiclog.v1.Mark
+	1,  // 53: rivven.topiclog.v1.Order.start:type_name -> rivven.topiclog.v1.Mark
+	18, // 54: rivven.topiclog.v1.Order.stamps:type_name -> rivven.topiclog.v1.Stamps
+	1,  // 55: rivven.topiclog.v1.Report.start:type_name -> rivven.topiclog.v1.Mark
+	1,  // 56: rivven.topiclog.v1.Report.end:type_name -> rivven.topiclog.v1.Mark
+	0,  // 57: rivven.topiclog.v1.Report.room:type_name -> rivven.topiclog.v1.Room
+	58, // [58:58] is the sub-list for method output_type
+	58, // [58:58] is the sub-list for method input_type
+	58, // [58:58] is the sub-list for extension type_name
+	58, // [58:58] is the sub-list for extension extendee
+	0,  // [0:58] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_topiclog_internal_logpb_log_proto_init() }
@@ -2659,17 +2824,17 @@ func file_ringactor_topiclog_internal_logpb_log_proto_init() {
 	}
 	file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[1].OneofWrappers = []any{}
 	file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[2].OneofWrappers = []any{}
-	file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[5].OneofWrappers = []any{}
-	file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[6].OneofWrappers = []any{}
 	file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[7].OneofWrappers = []any{}
-	file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[23].OneofWrappers = []any{}
+	file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[8].OneofWrappers = []any{}
+	file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[9].OneofWrappers = []any{}
+	file_ringactor_topiclog_internal_logpb_log_proto_msgTypes[25].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_topiclog_internal_logpb_log_proto_rawDesc), len(file_ringactor_topiclog_internal_logpb_log_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   24,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
