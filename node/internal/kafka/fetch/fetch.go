@@ -62,6 +62,10 @@ type slot struct {
 	// fetchOffset is the offset that the client has asked for. The query has the next one to read.
 	fetchOffset uint64
 	answer      *kmsg.FetchResponseTopicPartition
+	// records has the batches for the answer, which have size bytes, and lie in memory.
+	records wire.Pieces
+	size    int
+	memory  buffers.Set
 	// isDone means that nothing more can be done for the partition in this request.
 	isDone bool
 	// IsCompacted means that the log has hidden events, among which a reader could wait although it is past the end.
@@ -156,6 +160,7 @@ func (h *Handlers) Fetch(c *wire.Call, r *kmsg.FetchRequest, out *kmsg.FetchResp
 // were deleted after a tail had read them.
 func (f *fetchRequest) conclude() {
 	f.AnswerSize = f.entryBytes + f.size
+	f.Records = map[*kmsg.FetchResponseTopicPartition]wire.Pieces{}
 	f.Reauthenticate()
 	for _, s := range f.slots {
 		if !s.hasEvents() {
@@ -165,16 +170,17 @@ func (f *fetchRequest) conclude() {
 			s.answer.HighWatermark = int64(s.offset)
 			s.answer.LastStableOffset = int64(s.offset)
 		}
-		f.AnswerParts = append(f.AnswerParts, s.answer.RecordBatches)
+		f.AnswerParts = append(f.AnswerParts, s.memory...)
 		err := f.CheckConsume(s.key.Topic)
 		if err == nil && (s.answer.ErrorCode == kerr.OffsetOutOfRange.Code || s.answer.LogStartOffset > int64(s.fetchOffset)) {
 			err = kerr.OffsetOutOfRange
 		}
 		if err != nil {
 			s.answer.LogStartOffset, s.answer.HighWatermark, s.answer.LastStableOffset = -1, -1, -1
-			s.answer.RecordBatches = []byte{}
 			s.answer.ErrorCode = errcode.Of(err, nil)
+			continue
 		}
+		f.Records[s.answer] = s.records
 	}
 }
 
@@ -199,7 +205,6 @@ func (f *fetchRequest) prepare(r *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 			answers[i].Default()
 			answers[i].Partition = p.Partition
 			answers[i].HighWatermark = -1
-			answers[i].RecordBatches = []byte{} // some clients can't read null here
 			s := slot{fetchOffset: uint64(p.FetchOffset), answer: &answers[i]}
 			s.pageQuery = pageQuery{offset: s.fetchOffset, wantsAll: r.IsolationLevel == readUncommitted, maxBytes: min(max(int(p.PartitionMaxBytes), 0), storage.MaxBytes)}
 			if info, err := lookup.Find(f.Ctx, p.Partition); err != nil {
@@ -324,7 +329,7 @@ func (f *fetchRequest) reserveNext(unread *[]*slot) (_ *slot, room int) {
 		return nil, 0
 	}
 	s := (*unread)[0]
-	wanted := max(withOverhead(s.maxBytes)-len(s.answer.RecordBatches), 1)
+	wanted := max(withOverhead(s.maxBytes)-s.size, 1)
 	room = min(wanted, max(f.maxBytes-f.size-f.reserved, 1))
 	if room < wanted && (f.reserved > 0 || f.size > 0 && (room < minPageBytes || s.newestCodec != kafkabatch.None && room < s.maxBytes/2)) {
 		return nil, 0
@@ -341,6 +346,7 @@ func (f *fetchRequest) read(ctx context.Context, s *slot, room int) bool {
 	if !f.Topics.HasNoLeader(s.key) {
 		q := s.pageQuery
 		q.isFollowUp = s.hasEvents()
+		q.takesPieces = f.HasWritev() && !s.isCompacted // compressCleaned needs one piece
 		if q.newestCodec == kafkabatch.None { // otherwise the log would unpack a batch to cut it
 			q.maxBytes = min(q.maxBytes, room)
 		}
@@ -369,7 +375,7 @@ func (f *fetchRequest) read(ctx context.Context, s *slot, room int) bool {
 // would make the next request begin within one of the log's batches, which costs the leader a second look at it.
 func withOverhead(maxBytes int) int { return maxBytes + maxBytes/4 }
 
-// memoryFor counts events twice, because encoding the answer copies them.
+// memoryFor counts events twice, because encoding the answer may copy them.
 func memoryFor(size int) int { return 2 * buffers.Cost(size) }
 
 // add puts a page into the answer if there is room. If the page reaches the end of the log, the slot waits for more
@@ -390,14 +396,14 @@ func (f *fetchRequest) add(s *slot, p *page) {
 
 // take reports whether the answer had room for the events of a page.
 func (f *fetchRequest) take(s *slot, p *page) bool {
-	size := f.size + len(p.batches)
-	isSlotFull := s.hasEvents() && len(s.answer.RecordBatches)+len(p.batches) > withOverhead(s.maxBytes)
+	size := f.size + p.size()
+	isSlotFull := s.hasEvents() && s.size+p.size() > withOverhead(s.maxBytes)
 	switch {
 	case isSlotFull, f.size > 0 && size > f.maxBytes:
 		f.finishSlot(s)
 		return false
 	case memoryFor(size) > budget.Allowance && !f.AnswerMemory.TryGrow(memoryFor(size)):
-		f.droppedPageBytes = max(f.droppedPageBytes, len(p.batches), withOverhead(s.maxBytes))
+		f.droppedPageBytes = max(f.droppedPageBytes, p.size(), withOverhead(s.maxBytes))
 		return false
 	}
 	f.size = size
@@ -423,14 +429,17 @@ func (f *fetchRequest) signal() {
 	}
 }
 
-func (s *slot) hasEvents() bool { return len(s.answer.RecordBatches) > 0 }
+func (s *slot) hasEvents() bool { return s.size > 0 }
 
 func (s *slot) take(p *page) {
-	if s.hasEvents() {
-		s.answer.RecordBatches = append(s.answer.RecordBatches, p.batches...)
+	if p.pieces != nil {
+		s.records = append(s.records, p.pieces...)
+		s.memory.Add(p.memory...)
 	} else {
-		s.answer.RecordBatches = p.batches
+		s.records = append(s.records, p.batches)
+		s.memory.Add(p.batches)
 	}
+	s.size += p.size()
 	s.offset = p.next
 	s.confirmedAt = p.confirmedAt
 }

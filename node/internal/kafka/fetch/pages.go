@@ -12,14 +12,18 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/buffers"
 	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/records"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafka/wire"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
 
 // A page is the result of one read: records in the order of their offsets, encoded as Kafka's batches. It has one owner, which
-// recycles its buffer.
+// recycles its buffers.
 type page struct {
 	batches []byte
+	// pieces stands in place of batches if those were left in the buffers of memory, into which the log was read.
+	pieces wire.Pieces
+	memory buffers.Set
 	// count is the number of records. A page without any can still have a marker.
 	count int
 	// codec is the newest that any of the batches has.
@@ -31,7 +35,9 @@ type page struct {
 	confirmedAt time.Duration
 }
 
-func (p *page) isEmpty() bool { return len(p.batches) == 0 }
+func (p *page) size() int { return len(p.batches) + p.pieces.Size() }
+
+func (p *page) isEmpty() bool { return len(p.batches)+len(p.pieces) == 0 }
 
 // A pageQuery says what a reader wants next.
 type pageQuery struct {
@@ -42,6 +48,8 @@ type pageQuery struct {
 	newestCodec kafkabatch.Codec
 	// isFollowUp and wantsAll are the fields of kafkabatch.Reading. wantsAll stands for the isolation level read_uncommitted.
 	isFollowUp, wantsAll bool
+	// takesPieces allows a page with pieces.
+	takesPieces bool
 	// known is what the leader has said in the present round (leaders.go).
 	known knownBounds
 }
@@ -52,6 +60,12 @@ func readPage(ctx context.Context, logs *topiclog.Client, q pageQuery, limit int
 	defer memory.Release()
 	for {
 		events, kept, err := q.fetch(ctx, logs, wait, &memory)
+		if err == nil && q.takesPieces {
+			if p := pageInPlace(events, kept, limit, memory); p != nil {
+				memory = nil
+				return p, nil
+			}
+		}
 		if err == nil {
 			return encodePage(events, kept, q.offset, limit), nil
 		}
@@ -95,6 +109,45 @@ func (q pageQuery) fetch(
 	how.KeepsBatches = false
 	return topiclog.RawOf(logs).FetchWithin(ctx, q.known.LeaderBounds, q.key, q.offset, how)
 }
+
+// pageInPlace returns a page that takes the memory of a read over, and copies only the beginning of each batch.
+//
+// It returns nil if anything has to be encoded, or if the batches are so small that they would be copied
+// anyway. It also does so if the page would hold more memory than a copy, as when the limit leaves most batches out,
+// or if other readers share the memory.
+func pageInPlace(from topiclog.Page, kept []kafkabatch.Stored, limit int, memory buffers.Set) *page {
+	if len(from.Events) > 0 || len(kept) == 0 || endOf(kept[len(kept)-1]) < from.Next.Offset {
+		return nil
+	}
+	size, count := len(kept[0].Batch), 1
+	for ; count < len(kept) && size+len(kept[count].Batch) <= limit; count++ {
+		size += len(kept[count].Batch)
+	}
+	if held := wire.Pieces(memory).Capacity(); size < count*wire.MinSpliced || held < size || held > memoryFor(size) {
+		return nil
+	}
+	p := &page{start: from.Start.Offset, highWaterMark: from.End.Offset, memory: memory}
+	p.pieces = make(wire.Pieces, 0, 2*count)
+	heads := make([]byte, 0, count*headBytes)
+	for _, b := range kept[:count] {
+		heads = appendHead(heads, b)
+		p.pieces = append(p.pieces, heads[len(heads)-headBytes:], b.Batch[headBytes:])
+		p.note(b)
+	}
+	return p
+}
+
+// headBytes is the size of a batch's first offset, its length and its leader epoch.
+const headBytes = records.LengthEnd + 4
+
+// appendHead adds the beginning of a batch, with the two fields that a broker sets. The checksum covers neither.
+func appendHead(out []byte, b kafkabatch.Stored) []byte {
+	out = kbin.AppendInt64(out, int64(b.Offset))
+	out = kbin.AppendInt32(out, int32(len(b.Batch)-records.LengthEnd))
+	return kbin.AppendInt32(out, records.NoEpoch)
+}
+
+func endOf(b kafkabatch.Stored) uint64 { return b.Offset + uint64(b.Count()) }
 
 // encodePage puts events and stored batches together in the order of their offsets. The read has begun at offset.
 //
@@ -147,16 +200,17 @@ func (p *page) addEvents(events []topiclog.Event, limit int) bool {
 
 // addStored reports whether the batch has fitted.
 func (p *page) addStored(b kafkabatch.Stored, limit int) bool {
-	begin := len(p.batches)
-	if p.count > 0 && begin+len(b.Batch) > limit {
+	if p.count > 0 && len(p.batches)+len(b.Batch) > limit {
 		return false
 	}
-	p.batches = append(p.batches, b.Batch...)
-	// These overwrite the two fields of the header that a broker sets. The checksum covers neither.
-	kbin.AppendInt64(p.batches[:begin], int64(b.Offset))
-	kbin.AppendInt32(p.batches[:begin+records.LengthEnd], records.NoEpoch)
+	p.batches = append(appendHead(p.batches, b), b.Batch[headBytes:]...)
+	p.note(b)
+	return true
+}
+
+// note counts a stored batch that the page has taken.
+func (p *page) note(b kafkabatch.Stored) {
 	p.count += b.Count()
 	p.codec = max(p.codec, b.Codec())
-	p.next = b.Offset + uint64(b.Count())
-	return true
+	p.next = endOf(b)
 }

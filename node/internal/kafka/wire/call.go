@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/hupe1980/rivven-cluster/node/internal/access"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/budget"
 )
@@ -34,8 +36,10 @@ type Call struct {
 	RequestMemory, AnswerMemory budget.Claim
 	// AnswerSize is what the handler expects the encoded answer to take, or 0.
 	AnswerSize int
-	// AnswerParts are recycled once the answer is encoded.
+	// AnswerParts are recycled once the answer no longer refers to them.
 	AnswerParts [][]byte
+	// Records has the batches for the partitions of a Fetch response, whose own field RecordBatches is ignored.
+	Records map[*kmsg.FetchResponseTopicPartition]Pieces
 	// previous is closed when the request before this one is answered, and done when this one is.
 	previous, done chan struct{}
 }

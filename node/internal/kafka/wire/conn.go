@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -246,11 +245,13 @@ func (c *Conn) checkTimeouts(now time.Duration) {
 }
 
 // write sends an answer in up to eight chunks, so that the sweep can tell a slow client from one that stands still.
-func (c *Conn) write(answer []byte) error {
+func (c *Conn) write(answer ...[]byte) error {
 	defer c.writingSince.Store(0)
-	for chunk := range slices.Chunk(answer, chunkOf(len(answer))) {
+	rest := Pieces(answer)
+	for size := chunkOf(rest.Size()); len(rest) > 0; {
 		c.setToNow(&c.writingSince)
-		if _, err := c.socket.Write(chunk); err != nil {
+		chunk := rest.cut(size)
+		if _, err := chunk.WriteTo(c.socket); err != nil {
 			return err
 		}
 	}

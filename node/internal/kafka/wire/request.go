@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 
-	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/hupe1980/rivven-cluster/internal/buffers"
@@ -182,23 +181,24 @@ func (c *Call) run(answer func() kmsg.Response) {
 	}
 	c.awaitTurn()
 	c.throttle(response)
-	message := kbin.AppendInt32(buffers.Get(max(c.AnswerSize, 256))[:4], c.correlation)
-	if c.isFlexible {
-		message = append(message, 0) // no tagged fields
+	m := c.encode(response)
+	pieces, inUse := m.pieces(), buffers.Set{m.encoded}
+	defer inUse.Release()
+	binary.BigEndian.PutUint32(m.encoded, uint32(pieces.Size()-4))
+	if len(m.splices) > 0 {
+		inUse.Add(c.AnswerParts...)
+	} else {
+		buffers.Put(c.AnswerParts...)
 	}
-	message = response.AppendTo(message)
-	binary.BigEndian.PutUint32(message, uint32(len(message)-4))
-	defer buffers.Put(message)
-	buffers.Put(c.AnswerParts...)
-	c.AnswerParts = nil
-	// From here on only the message is in use, however long the client takes to read it.
+	c.AnswerParts, c.Records = nil, nil
+	// From here on only these buffers are in use, however long the client takes to read them.
 	c.RequestMemory.Set(0)
-	if cap(message) > budget.Allowance {
-		c.AnswerMemory.Set(cap(message))
+	if bytes := Pieces(inUse).Capacity(); bytes > budget.Allowance {
+		c.AnswerMemory.Set(bytes)
 	} else {
 		c.AnswerMemory.Set(0)
 	}
-	if c.conn.write(message) != nil {
+	if c.conn.write(pieces...) != nil {
 		c.conn.close()
 	}
 }

@@ -75,12 +75,10 @@ func (c *Call) throttle(response kmsg.Response) {
 	if !isLimited {
 		return
 	}
-	if fetch, isFetch := response.(*kmsg.FetchResponse); isFetch {
+	if flow.Consumes {
 		bytes := 0
-		for _, t := range fetch.Topics {
-			for i := range t.Partitions {
-				bytes += len(t.Partitions[i].RecordBatches)
-			}
+		for _, pieces := range c.Records {
+			bytes += pieces.Size()
 		}
 		c.conn.charge(flow, bytes)
 	}
