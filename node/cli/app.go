@@ -11,9 +11,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/hupe1980/rivven-cluster/internal/process/heapfloor"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/child"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/run"
+	"github.com/hupe1980/rivven-cluster/node/internal/start/capacity"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
@@ -24,7 +26,11 @@ import (
 // without a configuration or certificates to create. "run" runs it on one node in production.
 // "lock" starts the program a second time to supervise its command. That process may initialize some
 // of the app's packages, but never calls main.
+//
+// While the process is busy, MainWith lets its heap grow by at least 64 MiB between two garbage collections. It leaves
+// the collector alone if GOGC is set, if the app calls debug.SetGCPercent, or if the process has less than 1 GiB.
 func MainWith(app App) {
+	heapfloor.Start(capacity.Memory())
 	code, interrupt := app.execute(context.Background(), os.Args[1:], os.Stdout, os.Stderr)
 	child.ExitBy(interrupt)
 	os.Exit(code)

@@ -162,7 +162,4 @@ replace github.com/hupe1980/rivven-cluster => ../..
 // Its package comment says why.
 replace github.com/asynkron/gofun => ./gofun
 
-tool (
-	github.com/hupe1980/rivven-cluster/node/rivven-node
-	go.etcd.io/etcd/server/v3
-)
+tool github.com/hupe1980/rivven-cluster/node/rivven-node

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/signal"
 
+	"github.com/hupe1980/rivven-cluster/internal/process/heapfloor"
 	"github.com/hupe1980/rivven-cluster/testkit/versus/manual"
 	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
 )
@@ -14,6 +15,7 @@ import (
 var suites []runner.Suite
 
 func main() {
+	heapfloor.Start(0) // as in rivven-node, and for every system that runs in this program
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	code := run(ctx, os.Args[1:])
 	stop()

@@ -45,6 +45,7 @@ var exempt = []string{
 	"internal/fortests/workloads/record.go", "internal/fortests/workloads/table.go", // read and write the records of tests, outside of their worlds
 	"node/internal/access/users/confirmation.go", // read before the follower starts
 	"internal/process/lifetime/closing.go",       // only real files are waited for
+	"internal/process/heapfloor/**",              // only a program's main starts it
 	"node/coord/context.go",                      // a context has a channel; it waits for none
 	// It walks a message with protobuf's Range. The order only decides which of several new fields an error names.
 	"raftactor/applier/fields.go",

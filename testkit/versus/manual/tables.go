@@ -114,6 +114,7 @@ var tables = []table{
 		{name: "propose/1", title: "one proposer", bar: "Raft with one proposer"},
 		{name: "propose/64", title: "64 proposers", bar: "Raft with 64 proposers"},
 		{name: "propose/1024", title: "1,024 proposers", bar: "Raft with 1,024 proposers"},
+		{name: "propose/1024/100k", title: "the same with 100,000 stored keys"},
 	}},
 	{"raft-failures", "raft --quick", []column{ours, dragonboat, {"hashicorp", "hashicorp/raft"}, etcd}, []line{
 		{name: "failover", title: "the leader is killed"},

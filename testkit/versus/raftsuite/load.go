@@ -2,6 +2,7 @@ package raftsuite
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"slices"
 	"sync"
@@ -79,23 +80,24 @@ func newLeader(ctx context.Context, c cluster, group int) (at int, err error) {
 	return at, err
 }
 
-// propose keeps so many proposals going, at the leaders, and counts after a warm-up.
-func propose(ctx context.Context, c cluster, proposers, groups int, d time.Duration) (runner.Sample, error) {
+// propose keeps so many proposals going, at the leaders, and counts after a warm-up. They write so many keys in turn.
+func propose(ctx context.Context, c cluster, proposers, groups, keys int, d time.Duration) (runner.Sample, error) {
 	leaders, err := ready(ctx, c, groups)
 	if err != nil {
 		return runner.Sample{}, err
 	}
-	payload := value(valueBytes)
 	var counting, done atomic.Bool
 	var failed atomic.Pointer[error]
 	times := make([][]time.Duration, proposers)
 	var wait sync.WaitGroup
 	for i := range proposers {
 		wait.Go(func() {
-			group := i % groups
-			for at := leaders[group]; !done.Load(); {
+			group, payload := i%groups, value(valueBytes)
+			for at, key := leaders[group], i; !done.Load(); key += proposers {
+				binary.BigEndian.PutUint64(payload, uint64(key%keys))
 				began := time.Now()
 				if err := c.propose(ctx, at, group, payload); err != nil {
+					payload = value(valueBytes) // the system may still be reading the old one
 					if at, err = newLeader(ctx, c, group); err != nil {
 						failed.Store(&err)
 						return

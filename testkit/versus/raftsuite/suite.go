@@ -32,6 +32,7 @@ const (
 	failoverAfterKill = "failover"
 	failoverAfterCut  = "failover/cut"
 	catchingUp        = "catchup/100MB"
+	storingKeys       = "propose/1024/100k"
 )
 
 // dragonboatPeer is empty unless the build has the overlay in _dragonboat, as ../README.md describes.
@@ -60,6 +61,7 @@ func cases() []runner.Case {
 		{Name: "propose/1", Unit: "1/s", Measure: runner.Each(measure, peers...), Limits: atLeast(1)},
 		{Name: "propose/64", Unit: "1/s", Measure: runner.Each(measure, peers...), Limits: atLeast(1.2)},
 		{Name: "propose/1024", Unit: "1/s", Measure: runner.Each(measure, peers...), Limits: atLeast(1)},
+		{Name: storingKeys, Unit: "1/s", Measure: runner.Each(measure, own, hashicorp, dragon), Limits: atLeast(1)},
 		{Name: "propose/1024/16groups", Unit: "1/s", Measure: manyGroups, Limits: groupLimits(0.8), Slow: true},
 		{Name: "propose/1024/64groups", Unit: "1/s", Measure: manyGroups, Limits: groupLimits(0.8)},
 		{Name: "propose/1024/256groups", Unit: "1/s", Measure: manyGroups, Limits: groupLimits(0.5), Slow: true},
@@ -142,8 +144,10 @@ func (t task) run(ctx context.Context, dir string) (runner.Sample, error) {
 		return transfer(ctx, c, t.For)
 	case catchingUp:
 		return catchup(ctx, c)
+	case storingKeys:
+		return propose(ctx, c, proposers, groups, 100_000, t.For)
 	}
-	return propose(ctx, c, proposers, groups, t.For)
+	return propose(ctx, c, proposers, groups, 1, t.For)
 }
 
 // load returns the numbers in the name of a case such as propose/1024/64groups. Cases of other names have one group.
@@ -153,7 +157,7 @@ func (t task) load() (proposers, groups int, err error) {
 		return 0, 1, nil
 	}
 	count, many, _ := strings.Cut(name, "/")
-	if proposers, err = strconv.Atoi(count); err != nil || many == "" {
+	if proposers, err = strconv.Atoi(count); err != nil || !strings.HasSuffix(many, "groups") {
 		return proposers, 1, err
 	}
 	groups, err = strconv.Atoi(strings.TrimSuffix(many, "groups"))

@@ -74,7 +74,7 @@ func (c *movingLeader) propose(_ context.Context, at, _ int, _ []byte) error {
 // A proposer goes on at the next leader after an error.
 func TestProposersFollowTheLeader(t *testing.T) {
 	c := &movingLeader{}
-	sample, err := propose(t.Context(), c, 2, 1, 50*time.Millisecond)
+	sample, err := propose(t.Context(), c, 2, 1, 1, 50*time.Millisecond)
 	if err != nil || sample.Value == 0 {
 		t.Errorf("%+v, %v", sample, err)
 	}

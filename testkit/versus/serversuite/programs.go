@@ -29,7 +29,7 @@ type program struct {
 
 var programs = map[string]program{
 	rivven:    {pkg: "github.com/hupe1980/rivven-cluster/node/rivven-node", arguments: rivvenArguments, ready: "/readyz"},
-	etcd:      {pkg: "go.etcd.io/etcd/server/v3", arguments: etcdArguments, ready: "/readyz"},
+	etcd:      {pkg: "github.com/hupe1980/rivven-cluster/testkit/versus/serversuite/etcdserver", arguments: etcdArguments, ready: "/readyz"},
 	hashicorp: {pkg: "github.com/hupe1980/rivven-cluster/testkit/versus/serversuite/hashicorpserver", arguments: hashicorpArguments},
 	consul:    {arguments: consulArguments, ready: "/v1/status/leader"},
 }

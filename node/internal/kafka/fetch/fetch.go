@@ -347,7 +347,7 @@ func (f *fetchRequest) read(ctx context.Context, s *slot, room int) bool {
 		q := s.pageQuery
 		q.isFollowUp = s.hasEvents()
 		q.takesPieces = f.HasWritev() && !s.isCompacted // compressCleaned needs one piece
-		if q.newestCodec == kafkabatch.None { // otherwise the log would unpack a batch to cut it
+		if q.newestCodec == kafkabatch.None {           // otherwise the log would unpack a batch to cut it
 			q.maxBytes = min(q.maxBytes, room)
 		}
 		p, err = f.readConfirmed(ctx, q, room, s.confirmedAt)

@@ -8,6 +8,7 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
+	"github.com/hupe1980/rivven-cluster/internal/process/heapfloor"
 )
 
 // Capacity is what a process may use. Sizes are in bytes, and 0 if they are unknown.
@@ -19,20 +20,24 @@ type Capacity struct {
 
 // Of returns the capacity of this process with a data directory that exists.
 func Of(dir string) Capacity {
-	cgroup, _ := memlimit.FromCgroup() // 0 without a cgroup or a limit
-	machine, _ := memlimit.FromSystem()
-	limit := runtimeSetting("/gc/gomemlimit:bytes")
 	volume, _ := filesystem.VolumeOf(dir)
-	c := Capacity{Disk: uint64(volume.Size), Memory: lowest(cgroup, machine, limit)}
-	if limit != c.Memory {
-		c.GCPercent = runtimeSetting("/gc/gogc:percent")
+	c := Capacity{Disk: uint64(volume.Size), Memory: Memory()}
+	if memoryLimit() != c.Memory {
+		c.GCPercent = uint64(max(heapfloor.GCPercent(), 0))
 	}
 	return c
 }
 
-// runtimeSetting returns 0 for a setting that is off.
-func runtimeSetting(name string) uint64 {
-	sample := []metrics.Sample{{Name: name}}
+// Memory returns the lowest of the machine's memory, the cgroup's limit and GOMEMLIMIT, or 0 if none is known.
+func Memory() uint64 {
+	cgroup, _ := memlimit.FromCgroup() // 0 without a cgroup or a limit
+	machine, _ := memlimit.FromSystem()
+	return lowest(cgroup, machine, memoryLimit())
+}
+
+// memoryLimit returns 0 if GOMEMLIMIT is off.
+func memoryLimit() uint64 {
+	sample := []metrics.Sample{{Name: "/gc/gomemlimit:bytes"}}
 	metrics.Read(sample)
 	if v := sample[0].Value; v.Kind() == metrics.KindUint64 && v.Uint64() < math.MaxInt64 {
 		return v.Uint64()

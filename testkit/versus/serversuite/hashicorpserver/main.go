@@ -11,9 +11,12 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+
+	"github.com/hupe1980/rivven-cluster/internal/process/heapfloor"
 )
 
 func main() {
+	heapfloor.Start(0)
 	if err := run(os.Args[1], os.Args[2], os.Args[3:]); err != nil {
 		fmt.Fprintln(os.Stderr, "hashicorpserver:", err)
 		os.Exit(1)
