@@ -57,6 +57,14 @@ type proposal struct {
 	forwarded bool                  // by a follower, to this replica
 }
 
+var spareProposals = sync.Pool{New: func() any { return new(proposal) }}
+
+// release is for a proposal that has left pending, and has been answered.
+func (p *proposal) release() {
+	*p = proposal{}
+	spareProposals.Put(p)
+}
+
 // message is the request that a follower forwards to the leader.
 func (p *proposal) message() proto.Message {
 	if p.command == nil {
@@ -84,7 +92,8 @@ func (ps *proposals) propose(ctx actor.Context, r request, m *consensus.Propose)
 		ps.fail(ctx, r.from, consensus.CodeInvalid, "session %d with sequence %d: set both, sequences begin at 1", id.GetSession(), id.GetSequence())
 		return
 	}
-	p := &proposal{request: r, forwarded: m.GetForwarded(), bytes: bytes, command: m.GetCommand()}
+	p := spareProposals.Get().(*proposal)
+	*p = proposal{request: r, forwarded: m.GetForwarded(), bytes: bytes, command: m.GetCommand()}
 	if id.GetSession() != 0 {
 		p.id = id
 	}

@@ -352,6 +352,7 @@ func (g *group) batchApplied(ctx actor.Context, m *applier.Applied) {
 					answer = answers.ForPeer(answer)
 				}
 				g.reply(ctx, p.from, answer)
+				p.release()
 				answered++
 			}
 		}

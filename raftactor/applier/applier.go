@@ -310,7 +310,7 @@ func (a *applier) command(r *Result, id *consensus.ProposalID, packed wire.Comma
 		return fmt.Errorf("%s: %w", packed.URL, err)
 	}
 	if runsApp && err == nil { // a refused command leaves no trace in the state
-		a.used.addCommand(command)
+		a.used.addCommand(command, packed.Value)
 	}
 	r.Applied, r.Event = true, consensus.Applied{Entry: entry, Result: value, Err: err}
 	if v, ok := a.machine.(consensus.Viewer); ok {

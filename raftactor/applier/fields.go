@@ -104,10 +104,45 @@ type usedField struct {
 	contains protoreflect.FullName
 }
 
-func (u usedFields) addCommand(command proto.Message) {
+// addCommand takes a command together with its encoding. Nearly all commands have only fields that are in the set
+// already, and the encoding shows that without reflection over the values, which allocates.
+func (u usedFields) addCommand(command proto.Message, encoded []byte) {
 	m := command.ProtoReflect()
-	u[usedField{contains: m.Descriptor().FullName()}] = struct{}{}
+	used := usedField{contains: m.Descriptor().FullName()}
+	if _, has := u[used]; has && u.hasAll(m.Descriptor(), encoded) {
+		return
+	}
+	u[used] = struct{}{}
 	u.addMessage(m)
+}
+
+// hasAll reports whether the set has every field in an encoded message. It reports false for what is too rare to be
+// worth a closer look: extensions, unknown fields, groups, and maps of messages.
+func (u usedFields) hasAll(message protoreflect.MessageDescriptor, encoded []byte) bool {
+	for len(encoded) > 0 {
+		number, wireType, size := protowire.ConsumeField(encoded)
+		field := message.Fields().ByNumber(number)
+		if size < 0 || field == nil {
+			return false
+		}
+		used := usedField{message: message.FullName(), number: number}
+		if inner := vocabulary.MessageOf(field); inner != nil {
+			if field.IsMap() || wireType != protowire.BytesType {
+				return false
+			}
+			_, _, tagSize := protowire.ConsumeTag(encoded)
+			body, _ := protowire.ConsumeBytes(encoded[tagSize:])
+			if !u.hasAll(inner, body) {
+				return false
+			}
+			used.contains = inner.FullName()
+		}
+		if _, has := u[used]; !has {
+			return false
+		}
+		encoded = encoded[size:]
+	}
+	return true
 }
 
 func (u usedFields) addMessage(m protoreflect.Message) {

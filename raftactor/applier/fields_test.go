@@ -2,6 +2,7 @@ package applier
 
 import (
 	"fmt"
+	"maps"
 	"strings"
 	"testing"
 
@@ -11,6 +12,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/descriptorpb"
 	"google.golang.org/protobuf/types/dynamicpb"
+	"google.golang.org/protobuf/types/known/structpb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
 // orderProgram returns the types of a program whose command Order has a list of lines, which have parts that are lines.
@@ -50,7 +53,7 @@ func TestCommandsAndSnapshotsHaltAtTheSameFields(t *testing.T) {
 		t.Fatal(err)
 	}
 	used := usedFields{}
-	used.addCommand(order)
+	used.addCommand(order, encoded)
 	used = decodeUsedFields(used.encode())
 
 	for name, c := range map[string]struct{ line, inOrder, inLine, want string }{
@@ -75,5 +78,41 @@ func TestCommandsAndSnapshotsHaltAtTheSameFields(t *testing.T) {
 	}
 	if err := used.check(&protoregistry.Types{}); !strings.Contains(fmt.Sprint(err), "the command Order") {
 		t.Errorf("a program that lacks the command: the snapshot gives %v", err)
+	}
+}
+
+// Each command has one field that no earlier one has, at some depth.
+func TestTheShortcutListsTheSameFields(t *testing.T) {
+	list := func(v *structpb.Value) *structpb.ListValue { return &structpb.ListValue{Values: []*structpb.Value{v}} }
+	object := func(v *structpb.Value) *structpb.Struct {
+		return &structpb.Struct{Fields: map[string]*structpb.Value{"k": v}}
+	}
+	used, want := usedFields{}, usedFields{}
+	for _, command := range []proto.Message{
+		wrapperspb.Int64(0),
+		wrapperspb.Int64(1),
+		&structpb.ListValue{},
+		list(&structpb.Value{}),
+		list(structpb.NewNumberValue(0)),
+		list(structpb.NewListValue(&structpb.ListValue{})),
+		list(structpb.NewListValue(list(structpb.NewBoolValue(true)))),
+		&structpb.Value{},
+		object(&structpb.Value{}),
+		object(structpb.NewStringValue("tea")),
+	} {
+		encoded, err := proto.Marshal(command)
+		if err != nil {
+			t.Fatal(err)
+		}
+		before := len(want)
+		want[usedField{contains: proto.MessageName(command)}] = struct{}{}
+		want.addMessage(command.ProtoReflect())
+		used.addCommand(command, encoded)
+		if len(want) == before || !maps.Equal(used, want) {
+			t.Fatalf("after %T{%v}, the fields are %v, want %v", command, command, used.sorted(), want.sorted())
+		}
+		if _, hasMap := command.(*structpb.Struct); !hasMap && !used.hasAll(command.ProtoReflect().Descriptor(), encoded) {
+			t.Errorf("%T{%v} would be walked again", command, command)
+		}
 	}
 }
