@@ -36,7 +36,8 @@ func manyPartitionsCostFewMessages(c *cluster) {
 	const name, partitions, few = "many", 60, 20
 	c.create(name, partitions)
 	c.until("all replicas are in sync", func() bool {
-		return !slices.ContainsFunc(c.described(name).Partitions, func(p topic.Partition) bool { return len(p.InSync) < 3 })
+		lags := func(p topic.Partition) bool { return len(p.InSync) < 3 }
+		return !slices.ContainsFunc(c.described(name).Partitions, lags)
 	})
 	var records []*kgo.Record
 	var all []int32

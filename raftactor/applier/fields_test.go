@@ -111,7 +111,8 @@ func TestTheShortcutListsTheSameFields(t *testing.T) {
 		if len(want) == before || !maps.Equal(used, want) {
 			t.Fatalf("after %T{%v}, the fields are %v, want %v", command, command, used.sorted(), want.sorted())
 		}
-		if _, hasMap := command.(*structpb.Struct); !hasMap && !used.hasAll(command.ProtoReflect().Descriptor(), encoded) {
+		_, hasMap := command.(*structpb.Struct)
+		if !hasMap && !used.hasAll(command.ProtoReflect().Descriptor(), encoded) {
 			t.Errorf("%T{%v} would be walked again", command, command)
 		}
 	}

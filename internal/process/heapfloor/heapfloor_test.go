@@ -9,7 +9,8 @@ import (
 func TestOnlyABusyProcessWithASmallHeapCollectsLessOften(t *testing.T) {
 	var p policy
 	var allocated uint64
-	for live, want := range map[uint64]int{0: 1600, 1 << 20: 1600, 16 << 20: 400, 40 << 20: 150, 64 << 20: 100, 8 << 30: 100} {
+	percents := map[uint64]int{0: 1600, 1 << 20: 1600, 16 << 20: 400, 40 << 20: 150, 64 << 20: 100, 8 << 30: 100}
+	for live, want := range percents {
 		allocated += busyBytes
 		if got := p.percent(allocated, live); got != want {
 			t.Errorf("a live heap of %d bytes gets GOGC=%d, want %d", live, got, want)

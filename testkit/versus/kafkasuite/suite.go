@@ -79,7 +79,10 @@ var (
 	manyLogs      = workload{name: "partitions", partitions: 1000, codec: kgo.Lz4Compression(), linger: defaultLinger, open: 16_000, run: 1}
 	failover      = workload{name: "failover", partitions: 16, open: 16, isImpatient: true}
 
-	zonedBacklog = workload{name: "backlog/240", partitions: 240, isRandom: true, linger: time.Second, open: 32_000, backlogMiB: 128, hasZones: true}
+	zonedBacklog = workload{
+		name: "backlog/240", partitions: 240, isRandom: true, linger: time.Second, open: 32_000, backlogMiB: 128,
+		hasZones: true,
+	}
 
 	randomBatches = smallBatches.random()
 	spreadBatches = smallBatches.spreadOver(1000)
