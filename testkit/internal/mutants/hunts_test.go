@@ -87,7 +87,9 @@ func packageOf(hunt string) string {
 // The groups of Kafka's clients are an exception, because only a test below node/ can reach them. Their server runs outside the kit.
 // Raft's own tests have a world of their own.
 func usesKit(hunt string) bool {
-	withoutKit := []string{"../node/kafka", "../raftactor", "../ringactor/metadata", "../ringactor/topiclog/consumer"}
+	withoutKit := []string{
+		"../node/kafka", "../raftactor", "../raftactor/applier", "../ringactor/metadata", "../ringactor/topiclog/consumer",
+	}
 	if slices.Contains(withoutKit, path.Dir(hunt)) {
 		return false
 	}
