@@ -179,8 +179,9 @@ func (d poweredDisk) cutPower() {
 	d.must(dir.Close())
 }
 
-// BenchmarkPowerCuts cuts the power of all nodes at once, while each partition is busy with records of 7 KB. It reads
-// all acknowledged records back, and reports how long the nodes take to return. It needs root, for its loop devices.
+// BenchmarkPowerCuts cuts the power of all nodes at once, while each partition gets a few or many records of 7 KB. It
+// reads all acknowledged records back, and reports how long the nodes take to return, and at last how long they take to
+// shut down after a load. It needs root, for its loop devices.
 func BenchmarkPowerCuts(b *testing.B) {
 	if os.Geteuid() != 0 {
 		b.Skip("needs root")
@@ -197,7 +198,8 @@ func BenchmarkPowerCuts(b *testing.B) {
 	syscall.Sync() // for the certificates
 	k.startAndWait(k.members...)
 	l := k.createBusyLogs(*cutPartitions, 7000)
-	for _, rounds := range []int{4, 9, 16} { // while the logs join the journal, within its first lap, and after that
+	flush := func(producer *kgo.Client) { k.must(producer.Flush(b.Context())) }
+	for _, rounds := range []int{1, 2, 16} { // while the logs get their files, while they join the journal, and after its first lap
 		var sizeMiB int64
 		l.write(rounds, func(*kgo.Client) {
 			sizeMiB = journalMiB(k.members[0])
@@ -222,11 +224,13 @@ func BenchmarkPowerCuts(b *testing.B) {
 			})
 		}
 		ready := time.Since(began)
+		l.write(1, flush)
+		resumed := time.Since(began)
 		k.wait(k.members[0], len(k.members))
 		whole := time.Since(began)
 		memory := k.members[0].procField("status", "VmHWM:", 0) / 1000
-		b.Logf("with a journal of %d MiB, the nodes are ready after %.1f s and in sync after %.1f s, with %.0f MB",
-			sizeMiB, ready.Seconds(), whole.Seconds(), memory)
+		b.Logf("with a journal of %d MiB, the nodes are ready after %.1f s, each partition has taken a write after %.1f s, "+
+			"and all are in sync after %.1f s, with %.0f MB", sizeMiB, ready.Seconds(), resumed.Seconds(), whole.Seconds(), memory)
 		b.Logf("all %d acknowledged records are there", l.check())
 		for _, m := range k.members {
 			if lines := m.log.lines("may have lost its end"); len(lines) > 0 {
@@ -234,4 +238,8 @@ func BenchmarkPowerCuts(b *testing.B) {
 			}
 		}
 	}
+	l.write(2, flush)
+	began := time.Now()
+	k.members[0].stop()
+	b.Logf("a graceful shutdown takes %.1f s, and leaves a journal of %d MiB", time.Since(began).Seconds(), journalMiB(k.members[0]))
 }
