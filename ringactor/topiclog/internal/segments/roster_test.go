@@ -60,7 +60,7 @@ func TestHarmToTheRosterOrTheJournalNeverPassesForATrueEnd(t *testing.T) {
 	}{
 		"none":            {func(rosterHistory) {}, wholeLogs},
 		"one copy gone":   {func(h rosterHistory) { h.remove(rosterNames[0]) }, wholeLogs},
-		"one copy torn":   {func(h rosterHistory) { h.flip(rosterNames[1], rosterHeaderSize+3) }, wholeLogs},
+		"one copy torn":   {func(h rosterHistory) { h.flip(rosterNames[1], 20) }, wholeLogs},
 		"one bad block":   {func(h rosterHistory) { h.files[rosterNames[0]].unreadable = 1 }, wholeLogs},
 		"one stale copy":  {func(h rosterHistory) { h.putBack(h.whileIdle, rosterNames[1]) }, wholeLogs},
 		"no journal":      {func(h rosterHistory) { h.remove(journalName) }, "11:0-2 12:0-2 3:0-2"},
