@@ -76,7 +76,7 @@ var seams = []rule{
 		"simulated code takes its time from actors.Env, and only calls from outside of actors wait",
 		`ours !node/... !testkit/... !remote !internal/process/lifetime !ringactor/router !ringactor/topic
 		 !ringactor/topiclog !ringactor/topiclog/consumer !ringactor/topiclog/internal/replica
-		 !ringactor/topiclog/internal/cleaner !ringactor/topiclog/internal/ledgerclient
+		 !ringactor/topiclog/internal/cleaner !ringactor/topiclog/internal/ledgerclient !ringactor/topiclog/internal/tiering
 		 !~attempts !~durable/fronts/kindclient !~durable/serving/activityrunner`,
 		"actors/live",
 	},

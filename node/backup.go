@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/backups/packing"
 	"github.com/hupe1980/rivven-cluster/node/internal/backup"
 	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
 
 // ReadBackup asks the node's actor for the next [BackupPart] of a backup of the whole cluster. It is
@@ -20,7 +21,8 @@ import (
 //
 // The first request may set Partial, to leave out the groups of kinds that can't be read, and Timeout,
 // which is how long the backup waits without progress (10 s by default). The backup contains the logs of all topics
-// that lack the setting log.backup=false, unless the request sets WithoutLogs.
+// that lack the setting log.backup=false, unless the request sets WithoutLogs. It also contains their archives, unless it
+// sets WithoutArchive.
 type ReadBackup = backup.Next
 
 // BackupPart answers [ReadBackup]. Its Snapshot begins a group, whose data follows in the Data of
@@ -77,6 +79,7 @@ func (o *options) schedule(cfg Config) (s *backup.Schedule, err error) {
 		err = errors.New("this program has no client for S3: give the node the option node.WithBuckets(s3.Open), or use a directory")
 	case bucket.IsURL(b.To):
 		s.Bucket, err = o.buckets(b.To)
+		s.Lifecycle, _ = s.Bucket.(bucket.Lifecycle)
 		s.Bucket = bucket.Limited(s.Bucket)
 	}
 	if err != nil {
@@ -89,6 +92,7 @@ func (o *options) schedule(cfg Config) (s *backup.Schedule, err error) {
 func (r *root) spawnBackup(ctx actor.Context) error {
 	opts := r.node.opts
 	r.node.system.Extensions.Register(logretention.New(opts.backups != nil))
+	topiclog.UseArchive(ctx.ActorSystem(), opts.backups.Destination(ctx.ActorSystem()))
 	return r.spawn(ctx, backup.Props(backup.Config{
 		NodeID: r.node.cfg.ID, Store: r.node.Store(), Group: opts.group, HoldsMetadata: opts.components.ring, ClusterID: r.node.ClusterID, Schedule: opts.backups,
 		IsOwnTopic: func(topic string) bool { return ringactor.IsStoredByApp(opts.kinds, topic) },

@@ -8,5 +8,6 @@ func Formats() []string {
 	return []string{
 		"logs that start inside a batch",
 		"logs that rely on the roster of their journal",
+		"logs with an archive",
 	}
 }

@@ -70,6 +70,9 @@ var All = []*Setting{
 	// These are honoured.
 	retentionMs,
 	retentionBytes,
+	{Name: remoteStorage, values: booleans, standard: "false", twin: &tiering},
+	{Name: localRetentionMs, BrokerName: "log." + localRetentionMs, values: longs(-2), standard: "-2", twin: &localAge},
+	{Name: localRetentionBytes, BrokerName: "log." + localRetentionBytes, values: longs(-2), standard: "-2", twin: &localBytes},
 	{Name: "min.insync.replicas", BrokerName: "min.insync.replicas", values: ints(1, math.MaxInt32), standardIn: defaultMinimum, twin: &minInSync, refuseIn: refuseMinimum},
 	{Name: "unclean.leader.election.enable", BrokerName: "unclean.leader.election.enable", values: booleans, standard: "false", twin: &uncleanElection},
 	{Name: "compression.type", BrokerName: "compression.type", values: oneOf("producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"), standardIn: standardCompression, twin: &compression},
@@ -88,7 +91,6 @@ var All = []*Setting{
 	{Name: "min.cleanable.dirty.ratio", BrokerName: "log.cleaner.min.cleanable.ratio", values: ratios, standard: "0.5"},
 
 	// These take only the values that describe what a log does anyway.
-	{Name: "remote.storage.enable", values: booleans, standard: "false", refuse: allBut("false", "this server has no tiered storage")},
 	{Name: "max.decompressed.message.bytes", BrokerName: "max.decompressed.message.bytes", values: ints(1, math.MaxInt32-8), standard: "2147483639", refuse: refuseRecordLimit},
 
 	// These have no meaning here.
@@ -102,8 +104,6 @@ var All = []*Setting{
 	{Name: "follower.replication.throttled.replicas", values: listOf(replicas).or("*")},
 	{Name: "index.interval.bytes", BrokerName: "log.index.interval.bytes", values: ints(0, math.MaxInt32), standard: "4096"},
 	{Name: "leader.replication.throttled.replicas", values: listOf(replicas).or("*")},
-	{Name: "local.retention.bytes", BrokerName: "log.local.retention.bytes", values: longs(-2), standard: "-2"},
-	{Name: "local.retention.ms", BrokerName: "log.local.retention.ms", values: longs(-2), standard: "-2"},
 	{Name: "preallocate", BrokerName: "log.preallocate", values: booleans, standard: "false"},
 	{Name: "remote.copy.lag.bytes", BrokerName: "log.remote.copy.lag.bytes", values: longs(-1), standard: "-1"},
 	{Name: "remote.copy.lag.ms", BrokerName: "log.remote.copy.lag.ms", values: longs(-1), standard: "0"},
@@ -155,15 +155,6 @@ func (s *Setting) Parse(text string) (string, error) {
 		return value, s.refuse(value)
 	}
 	return value, nil
-}
-
-func allBut(allowed, reason string) func(string) error {
-	return func(value string) error {
-		if value != allowed {
-			return errors.New("want " + allowed + ", because " + reason)
-		}
-		return nil
-	}
 }
 
 func refuseRecordLimit(value string) error {

@@ -13,6 +13,8 @@ type twin struct {
 	name  string
 	read  func(Topic) string
 	write func(c *Change, value string)
+	// staysStored keeps a client's value under Prefix, because read depends on it.
+	staysStored bool
 }
 
 const (

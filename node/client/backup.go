@@ -117,6 +117,8 @@ type BackupOptions struct {
 	Partial bool
 	// WithoutLogs leaves out the events of all topics.
 	WithoutLogs bool
+	// WithoutArchive leaves out the events that tiered topics have only in the archive. The backup then refers to that.
+	WithoutArchive bool
 	// Unencrypted asks for plain text although the cluster has backup.encrypt_to.
 	Unencrypted bool
 	// Preparing is called about once a second before the first byte, on another goroutine, with the
@@ -137,6 +139,9 @@ func (c *Client) BackupWith(ctx context.Context, w io.Writer, o BackupOptions) e
 	query := url.Values{"progress": {strconv.FormatBool(o.Preparing != nil)}, "partial": {strconv.FormatBool(o.Partial)}}
 	if o.WithoutLogs {
 		query.Set("without_logs", "true")
+	}
+	if o.WithoutArchive {
+		query.Set("without_archive", "true")
 	}
 	if o.Unencrypted {
 		query.Set("unencrypted", "true")

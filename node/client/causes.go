@@ -82,6 +82,12 @@ const (
 	CauseIssuerUnreachable  Cause = "issuer_unreachable"   // 85: a node can't get the keys of an issuer of OAuth tokens
 	CauseUsersUnconfirmed   Cause = "users_unconfirmed"    // 86: restored users wait for a confirmation
 	CauseUserRefused        Cause = "user_refused"         // 87: a known user keeps being refused for lack of rights
+	CauseArchiveBehind      Cause = "archive_behind"       // 88: old records can't leave a node's disk
+	CauseArchiveUnreadable  Cause = "archive_unreadable"   // 89: a node can't read the archive
+	CauseArchiveDamaged     Cause = "archive_damaged"      // 90: the destination has lost archived records
+	CauseArchiveFailing     Cause = "archive_failing"      // 91: the archive is paused, or can't be checked
+	CauseArchiveBorrowed    Cause = "archive_borrowed"     // 92: a restored cluster shares an archive with another
+	CauseArchiveStrays      Cause = "archive_strays"       // 93: the archive has objects that no topic needs
 
 	// End of what is generated.
 )

@@ -14,6 +14,7 @@ func (operations) GetBackup() (op operation.Of[none, none]) {
 		Parameters: []parameter{
 			{Name: "partial", Type: operation.Flag, Description: "Leave out the groups that can't be read."},
 			{Name: "without_logs", Type: operation.Flag, Description: "Leave out the events of all topics."},
+			{Name: "without_archive", Type: operation.Flag, Description: "Leave out the events that are only in the archive."},
 			{Name: "unencrypted", Type: operation.Flag, Description: "Send plain text although the cluster has backup.encrypt_to."},
 			{
 				Name: "progress", Type: operation.Flag,

@@ -679,6 +679,42 @@ groups:
           description: A client may stand still, because its role doesn't allow what it asks for.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenuserrefused
 
+      - alert: RivvenArchiveBehind
+        expr: max by (job) (rivven_health_findings{cause="archive_behind"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Old records can't leave a node's disk
+          description: The node keeps more than the local limits of its topics, and refuses appends once its disk is full.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenarchivebehind
+
+      - alert: RivvenArchiveUnreadable
+        expr: max by (job) (rivven_health_findings{cause="archive_unreadable"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A node can't read the archive
+          description: Readers of old records wait. Appends and readers of recent records go on.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenarchiveunreadable
+
+      - alert: RivvenArchiveDamaged
+        expr: max by (job) (rivven_health_findings{cause="archive_damaged"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The destination has lost archived records
+          description: Readers stop at the lost records, and the disks drop nothing until an operator has looked.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenarchivedamaged
+
+      - alert: RivvenArchiveFailing
+        expr: max by (job) (rivven_health_findings{cause="archive_failing"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The archive is paused, or can't be checked
+          description: The destination isn't the archive's, has a rule that would expire it, or refuses requests.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenarchivefailing
+
       # End of what is generated.
 
       - alert: RivvenPartitionsStuck

@@ -254,7 +254,14 @@ func (m *member) wait(limit time.Duration) int {
 }
 
 // metric reads a counter without labels, or returns 0 if it does not exist.
-func (m *member) metric(ctx context.Context, name string) float64 {
+func (m *member) metric(ctx context.Context, name string) float64 { return m.sumOfLines(ctx, name+" ") }
+
+// metricSum adds up a counter over all its labels.
+func (m *member) metricSum(ctx context.Context, name string) float64 {
+	return m.sumOfLines(ctx, name+"{")
+}
+
+func (m *member) sumOfLines(ctx context.Context, prefix string) (sum float64) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("http://127.0.0.1:%d/metrics", m.admin), nil)
 	if err != nil {
 		m.c.t.Fatal(err)
@@ -266,12 +273,12 @@ func (m *member) metric(ctx context.Context, name string) float64 {
 	defer func() { _ = res.Body.Close() }()
 	b, _ := io.ReadAll(res.Body)
 	for line := range strings.Lines(string(b)) {
-		if text, ok := strings.CutPrefix(strings.TrimSpace(line), name+" "); ok {
-			v, _ := strconv.ParseFloat(text, 64)
-			return v
+		if strings.HasPrefix(line, prefix) {
+			v, _ := strconv.ParseFloat(strings.TrimSpace(line[strings.LastIndexByte(line, ' '):]), 64)
+			sum += v
 		}
 	}
-	return 0
+	return sum
 }
 
 func (m *member) client() *client.Client {

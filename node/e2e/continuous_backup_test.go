@@ -46,7 +46,7 @@ const (
 )
 
 // useStore gives the processes of a test the credentials for startStore.
-func useStore(t *testing.T) {
+func useStore(t testing.TB) {
 	if _, err := exec.LookPath("weed"); err != nil { // of SeaweedFS
 		skipOutsideCI(t, "%v", err)
 	}
@@ -56,16 +56,15 @@ func useStore(t *testing.T) {
 	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", filepath.Join(t.TempDir(), "none"))
 }
 
-// startStore runs SeaweedFS on loopback with the bucket "backups". It returns the URL of a proxy, which
-// fails while down is set, and answers like S3 for an archived object if a path ends with archived.
-func startStore(c *cluster, down *atomic.Bool, archived *atomic.Pointer[string]) string {
+// runStore runs SeaweedFS on loopback with the bucket "backups", and with room for 32 volumes of some size.
+func runStore(c *cluster, volumeMB int) (address string) {
 	t, dir, ports := c.t, c.t.TempDir(), freeport.Ports(c.t, 8)
 	identities := filepath.Join(dir, "s3.json")
 	writeFile(t, identities, fmt.Appendf(nil, `{"identities": [{"name": "test", "actions": ["Admin", "Read", "List", "Write"],
 		"credentials": [{"accessKey": %q, "secretKey": %q}]}]}`, storeKey, storeSecret))
 	args := []string{
 		"-logtostderr", "server", "-dir=" + dir, "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false", "-s3", "-s3.ip.bind=127.0.0.1",
-		"-s3.config=" + identities, "-s3.port.iceberg=0", "-master.volumeSizeLimitMB=64", "-volume.max=32", "-volume.minFreeSpace=0",
+		"-s3.config=" + identities, "-s3.port.iceberg=0", fmt.Sprint("-master.volumeSizeLimitMB=", volumeMB), "-volume.max=32", "-volume.minFreeSpace=0",
 	}
 	for i, server := range []string{"s3", "master", "volume", "filer"} {
 		args = append(args, fmt.Sprintf("-%s.port=%d", server, ports[2*i]), fmt.Sprintf("-%s.port.grpc=%d", server, ports[2*i+1]))
@@ -73,17 +72,27 @@ func startStore(c *cluster, down *atomic.Bool, archived *atomic.Pointer[string])
 	args = append(args, "-s3.localSocket="+filepath.Join(dir, "s"), "-filer.localSocket="+filepath.Join(dir, "f"))
 	(&member{c: c, log: &output{}}).runProgram("weed", []string{"HOME=" + dir}, args...)
 
-	address := fmt.Sprint("127.0.0.1:", ports[0])
-	admin, err := minio.New(address, &minio.Options{Creds: credentials.NewStaticV4(storeKey, storeSecret, ""), Region: "us-east-1", MaxRetries: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	address = fmt.Sprint("127.0.0.1:", ports[0])
+	admin := storeClient(c, address)
 	c.until("the store has its bucket", patience, func(ctx context.Context) error {
 		_ = admin.MakeBucket(ctx, "backups", minio.MakeBucketOptions{}) // it may exist by now
 		_, err := admin.PutObject(ctx, "backups", "ready", strings.NewReader("x"), 1, minio.PutObjectOptions{})
 		return err
 	})
-	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: address})
+	return address
+}
+
+func storeClient(c *cluster, address string) *minio.Client {
+	keys := credentials.NewStaticV4(storeKey, storeSecret, "")
+	admin, err := minio.New(address, &minio.Options{Creds: keys, Region: "us-east-1", MaxRetries: 1})
+	c.must(err)
+	return admin
+}
+
+// startStore is runStore, and returns the URL of a proxy, which fails while down is set, and answers like S3 for an
+// archived object if a path ends with archived.
+func startStore(c *cluster, down *atomic.Bool, archived *atomic.Pointer[string]) string {
+	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: runStore(c, 64)})
 	forward.ErrorHandler = func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) }
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if down.Load() {
@@ -96,7 +105,7 @@ func startStore(c *cluster, down *atomic.Bool, archived *atomic.Pointer[string])
 		}
 		forward.ServeHTTP(w, r)
 	}))
-	t.Cleanup(proxy.Close)
+	c.t.Cleanup(proxy.Close)
 	return proxy.URL
 }
 

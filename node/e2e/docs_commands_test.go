@@ -26,6 +26,8 @@ var blocksNotRun = []struct{ page, text, reason string }{
 	{"operate/deployment.md", "kubectl scale", "needs Kubernetes; operate/nodes.md has the same drain and removal"},
 	{logBackupsPage, "topics update", "needs an app with logs; TestLogsComeBack runs it"},
 	{logBackupsPage, "backup verify", "needs an app with logs; TestLogsComeBack runs it"},
+	{tieredStoragePage, "topics update", "needs a destination; TestKafkaProgramsReadAnArchive runs it"},
+	{tieredStoragePage, "archive status", "needs a destination; TestKafkaProgramsReadAnArchive runs it"},
 	{restorePage, "topics elect", "needs an app with logs; TestLogsComeBack runs it"},
 	{backupRulesPage, "--without-logs", "needs an app with logs; TestLogsComeBack runs it"},
 	{restorePage, "--only-logs orders --config", "needs an app with logs; TestLogsComeBack runs it"},

@@ -27,6 +27,8 @@ const (
 	logBackupsPage  = "operate/log-backups.md"
 	restorePage     = "operate/restore.md"
 	backupRulesPage = "reference/backup-rules.md"
+
+	tieredStoragePage = "operate/tiered-storage.md"
 )
 
 // savedOrders is the app in internal/orders, with restore points in an S3 store.

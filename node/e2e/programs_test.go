@@ -77,7 +77,7 @@ func repositoryRoot(t *testing.T) string {
 }
 
 // skipOutsideCI ends a test that lacks something on this machine.
-func skipOutsideCI(t *testing.T, format string, args ...any) {
+func skipOutsideCI(t testing.TB, format string, args ...any) {
 	t.Helper()
 	if os.Getenv("RIVVEN_REQUIRE_PROGRAMS") != "" {
 		t.Fatalf(format, args...)

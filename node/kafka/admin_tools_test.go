@@ -153,7 +153,7 @@ func (b toolbox) useAll(brokers int) {
 
 	b.run("configs --topic orders --alter --add-config min.insync.replicas=3,segment.ms=60000 --delete-config retention.ms,compression.type", "Completed")
 	b.run("configs --topic orders --describe", `are: min.insync.replicas=3 [^}]*} segment.ms=60000 [^}]*} exit 0`)
-	b.run("configs --topic orders --alter --add-config remote.storage.enable=true", "no tiered storage.* exit 1")
+	b.run("configs --topic orders --alter --add-config remote.storage.enable=true", "no tiered storage.*backup.to.* exit 1")
 	b.run("configs --entity-type topics --describe --all", "retention.ms=-1")
 	b.run("configs --entity-type brokers --describe --all", "default.replication.factor=3")
 

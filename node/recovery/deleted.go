@@ -23,9 +23,10 @@ func DeletedTopics(logs []Log) (names []string) {
 	return names
 }
 
-// deleteTopics repeats the deletions that came after a backup had saved the metadata. It appends them to the staged log of
-// the metadata, as committed entries. A topic that is protected in the backup stays, with short logs.
-func (st *staging) deleteTopics(state metadata.State, cluster *NewCluster) error {
+// amendMetadata repeats the deletions that came after a backup had saved the metadata, and applies some further commands. It
+// appends them to the staged log of the metadata, as committed entries. A topic that is protected in the backup stays, with
+// short logs.
+func (st *staging) amendMetadata(state metadata.State, cluster *NewCluster, commands []proto.Message) error {
 	meta := slices.IndexFunc(st.groups, func(g logstore.GroupWrite) bool { return g.Group == actors.GroupMeta })
 	if meta < 0 {
 		return nil
@@ -33,7 +34,9 @@ func (st *staging) deleteTopics(state metadata.State, cluster *NewCluster) error
 	base := st.groups[meta].Snapshot
 	var entries []*raftpb.Entry
 	for _, name := range DeletedTopics(cluster.Logs) {
-		command := &metadata.DeleteTopic{Name: name}
+		commands = append(commands, &metadata.DeleteTopic{Name: name})
+	}
+	for _, command := range commands {
 		index := base.Index + uint64(len(entries)) + 1
 		next, _, refusal := state.Apply(index, command)
 		if refusal != nil {
@@ -41,7 +44,9 @@ func (st *staging) deleteTopics(state metadata.State, cluster *NewCluster) error
 		}
 		state = next
 		entries = append(entries, commandEntry(index, base.Term, command))
-		cluster.DeletedTopics = append(cluster.DeletedTopics, name)
+		if deletion, ok := command.(*metadata.DeleteTopic); ok {
+			cluster.DeletedTopics = append(cluster.DeletedTopics, deletion.Name)
+		}
 	}
 	if len(entries) == 0 {
 		return nil

@@ -58,12 +58,18 @@ type Log struct {
 	// Survived means that a restore has found a copy on the node, and has kept it. If that copy was older than the
 	// backup, it has got the events that it lacked.
 	Survived bool `json:"survived,omitempty"`
+	// HasArchive means that the log is tiered. Any events before Start are in the archive, which the backup refers to.
+	HasArchive bool `json:"has_archive,omitempty"`
+
+	// removed is the offset before which the events of a tiered log were deleted.
+	removed uint64
 }
 
 func logOf(r logcopy.Result) Log {
 	return Log{
 		Topic: r.Topic, TopicID: r.TopicID, Partition: r.Partition, Start: r.FirstOffset(), End: r.End.Offset, Bytes: r.Bytes,
 		Short: r.Short, Missing: r.Missing, IsDeleted: r.IsDeleted, Folder: r.Folder, Survived: r.Survived,
+		HasArchive: r.Archive != nil, removed: cmp.Or(r.Archive, &logcopy.Archive{}).Removed,
 	}
 }
 

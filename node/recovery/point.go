@@ -42,7 +42,15 @@ func (point restorePoint) restoreAll(ctx context.Context, st *staging, logs *log
 		return nil, err
 	}
 	cluster.TrackedTopics = withoutLogs(cluster.TrackedTopics, cluster.Logs)
-	return cluster, st.deleteTopics(machine.State(), cluster)
+	keys, err := laterKeys(ctx, point.Reader, machine.State())
+	if err != nil {
+		return nil, err
+	}
+	var saved []Log // including those that another node gets
+	for _, l := range point.Logs {
+		saved = append(saved, logOf(logcopy.Result{Log: l.Log}))
+	}
+	return cluster, st.amendMetadata(machine.State(), cluster, append(keys, laterStarts(machine.State(), saved)...))
 }
 
 // readPoint writes the snapshot and the log of each group, which its replica applies when it starts. The

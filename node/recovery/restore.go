@@ -142,5 +142,5 @@ func (f backupFile) restoreAll(_ context.Context, st *staging, logs *logcopy.Res
 	}
 	cluster.Gaps = r.gaps()
 	cluster.Logs = r.logs
-	return cluster, st.deleteTopics(r.metadata, cluster)
+	return cluster, st.amendMetadata(r.metadata, cluster, laterStarts(r.metadata, cluster.Logs))
 }

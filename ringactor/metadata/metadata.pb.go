@@ -3473,8 +3473,10 @@ type SetConfig struct {
 	Delete bool                   `protobuf:"varint,3,opt,name=delete,proto3" json:"delete,omitempty"`
 	// If set, the command is refused unless the key has this revision. 0: the key must not exist.
 	ExpectedRevision *uint64 `protobuf:"varint,4,opt,name=expected_revision,json=expectedRevision,proto3,oneof" json:"expected_revision,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Feature level 14. If set, the command is refused unless this holds too.
+	Fence         *PartitionFence `protobuf:"bytes,5,opt,name=fence,proto3" json:"fence,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SetConfig) Reset() {
@@ -3535,6 +3537,83 @@ func (x *SetConfig) GetExpectedRevision() uint64 {
 	return 0
 }
 
+func (x *SetConfig) GetFence() *PartitionFence {
+	if x != nil {
+		return x.Fence
+	}
+	return nil
+}
+
+// PartitionFence keeps a request of a deposed leader from taking effect after its successor has been elected.
+type PartitionFence struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Topic     string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	TopicId   []byte                 `protobuf:"bytes,2,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	Partition uint32                 `protobuf:"varint,3,opt,name=partition,proto3" json:"partition,omitempty"`
+	// The partition must have this leader epoch. 0: the topic with the id must not exist.
+	LeaderEpoch   uint64 `protobuf:"varint,4,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PartitionFence) Reset() {
+	*x = PartitionFence{}
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PartitionFence) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PartitionFence) ProtoMessage() {}
+
+func (x *PartitionFence) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PartitionFence.ProtoReflect.Descriptor instead.
+func (*PartitionFence) Descriptor() ([]byte, []int) {
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *PartitionFence) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *PartitionFence) GetTopicId() []byte {
+	if x != nil {
+		return x.TopicId
+	}
+	return nil
+}
+
+func (x *PartitionFence) GetPartition() uint32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *PartitionFence) GetLeaderEpoch() uint64 {
+	if x != nil {
+		return x.LeaderEpoch
+	}
+	return 0
+}
+
 // Batch applies all its commands or none.
 type Batch struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3545,7 +3624,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[38]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3557,7 +3636,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[38]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3570,7 +3649,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{38}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Batch) GetCommands() []*anypb.Any {
@@ -3588,7 +3667,7 @@ type Noop struct {
 
 func (x *Noop) Reset() {
 	*x = Noop{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[39]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3600,7 +3679,7 @@ func (x *Noop) String() string {
 func (*Noop) ProtoMessage() {}
 
 func (x *Noop) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[39]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3613,7 +3692,7 @@ func (x *Noop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Noop.ProtoReflect.Descriptor instead.
 func (*Noop) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{39}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{40}
 }
 
 type NodeChanged struct {
@@ -3625,7 +3704,7 @@ type NodeChanged struct {
 
 func (x *NodeChanged) Reset() {
 	*x = NodeChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[40]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3637,7 +3716,7 @@ func (x *NodeChanged) String() string {
 func (*NodeChanged) ProtoMessage() {}
 
 func (x *NodeChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[40]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3650,7 +3729,7 @@ func (x *NodeChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeChanged.ProtoReflect.Descriptor instead.
 func (*NodeChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{40}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *NodeChanged) GetNode() *Node {
@@ -3669,7 +3748,7 @@ type TopicChanged struct {
 
 func (x *TopicChanged) Reset() {
 	*x = TopicChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[41]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3681,7 +3760,7 @@ func (x *TopicChanged) String() string {
 func (*TopicChanged) ProtoMessage() {}
 
 func (x *TopicChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[41]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3694,7 +3773,7 @@ func (x *TopicChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicChanged.ProtoReflect.Descriptor instead.
 func (*TopicChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{41}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *TopicChanged) GetTopic() *TopicView {
@@ -3713,7 +3792,7 @@ type PartitionChanged struct {
 
 func (x *PartitionChanged) Reset() {
 	*x = PartitionChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[42]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3725,7 +3804,7 @@ func (x *PartitionChanged) String() string {
 func (*PartitionChanged) ProtoMessage() {}
 
 func (x *PartitionChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[42]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3738,7 +3817,7 @@ func (x *PartitionChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionChanged.ProtoReflect.Descriptor instead.
 func (*PartitionChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{42}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *PartitionChanged) GetPartition() *Partition {
@@ -3757,7 +3836,7 @@ type KindChanged struct {
 
 func (x *KindChanged) Reset() {
 	*x = KindChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[43]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3769,7 +3848,7 @@ func (x *KindChanged) String() string {
 func (*KindChanged) ProtoMessage() {}
 
 func (x *KindChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[43]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3782,7 +3861,7 @@ func (x *KindChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindChanged.ProtoReflect.Descriptor instead.
 func (*KindChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{43}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *KindChanged) GetKind() *KindView {
@@ -3801,7 +3880,7 @@ type KindPartitionChanged struct {
 
 func (x *KindPartitionChanged) Reset() {
 	*x = KindPartitionChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[44]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3813,7 +3892,7 @@ func (x *KindPartitionChanged) String() string {
 func (*KindPartitionChanged) ProtoMessage() {}
 
 func (x *KindPartitionChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[44]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3826,7 +3905,7 @@ func (x *KindPartitionChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindPartitionChanged.ProtoReflect.Descriptor instead.
 func (*KindPartitionChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{44}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *KindPartitionChanged) GetPartition() *KindPartition {
@@ -3847,7 +3926,7 @@ type ConfigChanged struct {
 
 func (x *ConfigChanged) Reset() {
 	*x = ConfigChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[45]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3859,7 +3938,7 @@ func (x *ConfigChanged) String() string {
 func (*ConfigChanged) ProtoMessage() {}
 
 func (x *ConfigChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[45]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3872,7 +3951,7 @@ func (x *ConfigChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigChanged.ProtoReflect.Descriptor instead.
 func (*ConfigChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{45}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ConfigChanged) GetKey() string {
@@ -3898,7 +3977,7 @@ type BatchApplied struct {
 
 func (x *BatchApplied) Reset() {
 	*x = BatchApplied{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[46]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3910,7 +3989,7 @@ func (x *BatchApplied) String() string {
 func (*BatchApplied) ProtoMessage() {}
 
 func (x *BatchApplied) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[46]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3923,7 +4002,7 @@ func (x *BatchApplied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchApplied.ProtoReflect.Descriptor instead.
 func (*BatchApplied) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{46}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *BatchApplied) GetResults() []*anypb.Any {
@@ -3943,7 +4022,7 @@ type TopicView struct {
 
 func (x *TopicView) Reset() {
 	*x = TopicView{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[47]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3955,7 +4034,7 @@ func (x *TopicView) String() string {
 func (*TopicView) ProtoMessage() {}
 
 func (x *TopicView) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[47]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3968,7 +4047,7 @@ func (x *TopicView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicView.ProtoReflect.Descriptor instead.
 func (*TopicView) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{47}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *TopicView) GetTopic() *Topic {
@@ -3994,7 +4073,7 @@ type GetTopic struct {
 
 func (x *GetTopic) Reset() {
 	*x = GetTopic{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[48]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4006,7 +4085,7 @@ func (x *GetTopic) String() string {
 func (*GetTopic) ProtoMessage() {}
 
 func (x *GetTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[48]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4019,7 +4098,7 @@ func (x *GetTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTopic.ProtoReflect.Descriptor instead.
 func (*GetTopic) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{48}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *GetTopic) GetName() string {
@@ -4044,7 +4123,7 @@ type ListTopics struct {
 
 func (x *ListTopics) Reset() {
 	*x = ListTopics{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[49]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4056,7 +4135,7 @@ func (x *ListTopics) String() string {
 func (*ListTopics) ProtoMessage() {}
 
 func (x *ListTopics) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[49]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4069,7 +4148,7 @@ func (x *ListTopics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTopics.ProtoReflect.Descriptor instead.
 func (*ListTopics) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{49}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ListTopics) GetPrefix() string {
@@ -4110,7 +4189,7 @@ type TopicList struct {
 
 func (x *TopicList) Reset() {
 	*x = TopicList{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[50]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4122,7 +4201,7 @@ func (x *TopicList) String() string {
 func (*TopicList) ProtoMessage() {}
 
 func (x *TopicList) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[50]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4135,7 +4214,7 @@ func (x *TopicList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicList.ProtoReflect.Descriptor instead.
 func (*TopicList) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{50}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *TopicList) GetTopics() []*TopicView {
@@ -4162,7 +4241,7 @@ type KindView struct {
 
 func (x *KindView) Reset() {
 	*x = KindView{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[51]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4174,7 +4253,7 @@ func (x *KindView) String() string {
 func (*KindView) ProtoMessage() {}
 
 func (x *KindView) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[51]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4187,7 +4266,7 @@ func (x *KindView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindView.ProtoReflect.Descriptor instead.
 func (*KindView) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{51}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *KindView) GetKind() *Kind {
@@ -4213,7 +4292,7 @@ type GetKind struct {
 
 func (x *GetKind) Reset() {
 	*x = GetKind{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[52]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4225,7 +4304,7 @@ func (x *GetKind) String() string {
 func (*GetKind) ProtoMessage() {}
 
 func (x *GetKind) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[52]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4238,7 +4317,7 @@ func (x *GetKind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKind.ProtoReflect.Descriptor instead.
 func (*GetKind) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{52}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *GetKind) GetName() string {
@@ -4260,7 +4339,7 @@ type ListKinds struct {
 
 func (x *ListKinds) Reset() {
 	*x = ListKinds{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[53]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4272,7 +4351,7 @@ func (x *ListKinds) String() string {
 func (*ListKinds) ProtoMessage() {}
 
 func (x *ListKinds) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[53]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4285,7 +4364,7 @@ func (x *ListKinds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKinds.ProtoReflect.Descriptor instead.
 func (*ListKinds) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{53}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ListKinds) GetAfter() string {
@@ -4312,7 +4391,7 @@ type KindList struct {
 
 func (x *KindList) Reset() {
 	*x = KindList{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[54]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4324,7 +4403,7 @@ func (x *KindList) String() string {
 func (*KindList) ProtoMessage() {}
 
 func (x *KindList) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[54]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4337,7 +4416,7 @@ func (x *KindList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindList.ProtoReflect.Descriptor instead.
 func (*KindList) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{54}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *KindList) GetKinds() []*KindView {
@@ -4362,7 +4441,7 @@ type ListNodes struct {
 
 func (x *ListNodes) Reset() {
 	*x = ListNodes{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[55]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4374,7 +4453,7 @@ func (x *ListNodes) String() string {
 func (*ListNodes) ProtoMessage() {}
 
 func (x *ListNodes) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[55]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4387,7 +4466,7 @@ func (x *ListNodes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodes.ProtoReflect.Descriptor instead.
 func (*ListNodes) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{55}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{56}
 }
 
 type NodeList struct {
@@ -4399,7 +4478,7 @@ type NodeList struct {
 
 func (x *NodeList) Reset() {
 	*x = NodeList{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[56]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4411,7 +4490,7 @@ func (x *NodeList) String() string {
 func (*NodeList) ProtoMessage() {}
 
 func (x *NodeList) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[56]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4424,7 +4503,7 @@ func (x *NodeList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeList.ProtoReflect.Descriptor instead.
 func (*NodeList) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{56}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *NodeList) GetNodes() []*Node {
@@ -4443,7 +4522,7 @@ type GetConfig struct {
 
 func (x *GetConfig) Reset() {
 	*x = GetConfig{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[57]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4455,7 +4534,7 @@ func (x *GetConfig) String() string {
 func (*GetConfig) ProtoMessage() {}
 
 func (x *GetConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[57]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4468,7 +4547,7 @@ func (x *GetConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetConfig.ProtoReflect.Descriptor instead.
 func (*GetConfig) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{57}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *GetConfig) GetKey() string {
@@ -4489,7 +4568,7 @@ type ListConfig struct {
 
 func (x *ListConfig) Reset() {
 	*x = ListConfig{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[58]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4501,7 +4580,7 @@ func (x *ListConfig) String() string {
 func (*ListConfig) ProtoMessage() {}
 
 func (x *ListConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[58]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4514,7 +4593,7 @@ func (x *ListConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConfig.ProtoReflect.Descriptor instead.
 func (*ListConfig) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{58}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ListConfig) GetPrefix() string {
@@ -4548,7 +4627,7 @@ type ConfigList struct {
 
 func (x *ConfigList) Reset() {
 	*x = ConfigList{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[59]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4560,7 +4639,7 @@ func (x *ConfigList) String() string {
 func (*ConfigList) ProtoMessage() {}
 
 func (x *ConfigList) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[59]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4573,7 +4652,7 @@ func (x *ConfigList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigList.ProtoReflect.Descriptor instead.
 func (*ConfigList) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{59}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ConfigList) GetEntries() []*ConfigEntry {
@@ -4599,7 +4678,7 @@ type GetDigest struct {
 
 func (x *GetDigest) Reset() {
 	*x = GetDigest{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[60]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4611,7 +4690,7 @@ func (x *GetDigest) String() string {
 func (*GetDigest) ProtoMessage() {}
 
 func (x *GetDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[60]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4624,7 +4703,7 @@ func (x *GetDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDigest.ProtoReflect.Descriptor instead.
 func (*GetDigest) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{60}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{61}
 }
 
 type StateDigest struct {
@@ -4636,7 +4715,7 @@ type StateDigest struct {
 
 func (x *StateDigest) Reset() {
 	*x = StateDigest{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[61]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4648,7 +4727,7 @@ func (x *StateDigest) String() string {
 func (*StateDigest) ProtoMessage() {}
 
 func (x *StateDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[61]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4661,7 +4740,7 @@ func (x *StateDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateDigest.ProtoReflect.Descriptor instead.
 func (*StateDigest) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{61}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *StateDigest) GetDigest() uint64 {
@@ -4680,7 +4759,7 @@ type GetExport struct {
 
 func (x *GetExport) Reset() {
 	*x = GetExport{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[62]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4692,7 +4771,7 @@ func (x *GetExport) String() string {
 func (*GetExport) ProtoMessage() {}
 
 func (x *GetExport) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[62]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4705,7 +4784,7 @@ func (x *GetExport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetExport.ProtoReflect.Descriptor instead.
 func (*GetExport) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{62}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{63}
 }
 
 type Export struct {
@@ -4731,7 +4810,7 @@ type Export struct {
 
 func (x *Export) Reset() {
 	*x = Export{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[63]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4743,7 +4822,7 @@ func (x *Export) String() string {
 func (*Export) ProtoMessage() {}
 
 func (x *Export) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[63]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4756,7 +4835,7 @@ func (x *Export) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Export.ProtoReflect.Descriptor instead.
 func (*Export) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{63}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Export) GetNodes() []*Node {
@@ -4860,7 +4939,7 @@ type UseTransactions struct {
 
 func (x *UseTransactions) Reset() {
 	*x = UseTransactions{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[64]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4872,7 +4951,7 @@ func (x *UseTransactions) String() string {
 func (*UseTransactions) ProtoMessage() {}
 
 func (x *UseTransactions) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[64]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4885,7 +4964,7 @@ func (x *UseTransactions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseTransactions.ProtoReflect.Descriptor instead.
 func (*UseTransactions) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{64}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{65}
 }
 
 // SnapshotEnd is the last record of a snapshot.
@@ -4909,7 +4988,7 @@ type SnapshotEnd struct {
 
 func (x *SnapshotEnd) Reset() {
 	*x = SnapshotEnd{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[65]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4921,7 +5000,7 @@ func (x *SnapshotEnd) String() string {
 func (*SnapshotEnd) ProtoMessage() {}
 
 func (x *SnapshotEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[65]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4934,7 +5013,7 @@ func (x *SnapshotEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEnd.ProtoReflect.Descriptor instead.
 func (*SnapshotEnd) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{65}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *SnapshotEnd) GetNodes() uint64 {
@@ -5339,13 +5418,19 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x1a\n" +
 	"\brevision\x18\x03 \x01(\x04R\brevision\x12\x14\n" +
-	"\x05types\x18\x04 \x01(\fR\x05types\"\x93\x01\n" +
+	"\x05types\x18\x04 \x01(\fR\x05types\"\xcd\x01\n" +
 	"\tSetConfig\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12\x16\n" +
 	"\x06delete\x18\x03 \x01(\bR\x06delete\x120\n" +
-	"\x11expected_revision\x18\x04 \x01(\x04H\x00R\x10expectedRevision\x88\x01\x01B\x14\n" +
-	"\x12_expected_revision\"9\n" +
+	"\x11expected_revision\x18\x04 \x01(\x04H\x00R\x10expectedRevision\x88\x01\x01\x128\n" +
+	"\x05fence\x18\x05 \x01(\v2\".rivven.metadata.v1.PartitionFenceR\x05fenceB\x14\n" +
+	"\x12_expected_revision\"\x82\x01\n" +
+	"\x0ePartitionFence\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x19\n" +
+	"\btopic_id\x18\x02 \x01(\fR\atopicId\x12\x1c\n" +
+	"\tpartition\x18\x03 \x01(\rR\tpartition\x12!\n" +
+	"\fleader_epoch\x18\x04 \x01(\x04R\vleaderEpoch\"9\n" +
 	"\x05Batch\x120\n" +
 	"\bcommands\x18\x01 \x03(\v2\x14.google.protobuf.AnyR\bcommands\"\x06\n" +
 	"\x04Noop\";\n" +
@@ -5476,7 +5561,7 @@ func file_ringactor_metadata_metadata_proto_rawDescGZIP() []byte {
 }
 
 var file_ringactor_metadata_metadata_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_ringactor_metadata_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 66)
+var file_ringactor_metadata_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 67)
 var file_ringactor_metadata_metadata_proto_goTypes = []any{
 	(NodeState)(0),                // 0: rivven.metadata.v1.NodeState
 	(MinimumRule)(0),              // 1: rivven.metadata.v1.MinimumRule
@@ -5519,58 +5604,59 @@ var file_ringactor_metadata_metadata_proto_goTypes = []any{
 	(*SetKindHome)(nil),           // 38: rivven.metadata.v1.SetKindHome
 	(*AcceptTypes)(nil),           // 39: rivven.metadata.v1.AcceptTypes
 	(*SetConfig)(nil),             // 40: rivven.metadata.v1.SetConfig
-	(*Batch)(nil),                 // 41: rivven.metadata.v1.Batch
-	(*Noop)(nil),                  // 42: rivven.metadata.v1.Noop
-	(*NodeChanged)(nil),           // 43: rivven.metadata.v1.NodeChanged
-	(*TopicChanged)(nil),          // 44: rivven.metadata.v1.TopicChanged
-	(*PartitionChanged)(nil),      // 45: rivven.metadata.v1.PartitionChanged
-	(*KindChanged)(nil),           // 46: rivven.metadata.v1.KindChanged
-	(*KindPartitionChanged)(nil),  // 47: rivven.metadata.v1.KindPartitionChanged
-	(*ConfigChanged)(nil),         // 48: rivven.metadata.v1.ConfigChanged
-	(*BatchApplied)(nil),          // 49: rivven.metadata.v1.BatchApplied
-	(*TopicView)(nil),             // 50: rivven.metadata.v1.TopicView
-	(*GetTopic)(nil),              // 51: rivven.metadata.v1.GetTopic
-	(*ListTopics)(nil),            // 52: rivven.metadata.v1.ListTopics
-	(*TopicList)(nil),             // 53: rivven.metadata.v1.TopicList
-	(*KindView)(nil),              // 54: rivven.metadata.v1.KindView
-	(*GetKind)(nil),               // 55: rivven.metadata.v1.GetKind
-	(*ListKinds)(nil),             // 56: rivven.metadata.v1.ListKinds
-	(*KindList)(nil),              // 57: rivven.metadata.v1.KindList
-	(*ListNodes)(nil),             // 58: rivven.metadata.v1.ListNodes
-	(*NodeList)(nil),              // 59: rivven.metadata.v1.NodeList
-	(*GetConfig)(nil),             // 60: rivven.metadata.v1.GetConfig
-	(*ListConfig)(nil),            // 61: rivven.metadata.v1.ListConfig
-	(*ConfigList)(nil),            // 62: rivven.metadata.v1.ConfigList
-	(*GetDigest)(nil),             // 63: rivven.metadata.v1.GetDigest
-	(*StateDigest)(nil),           // 64: rivven.metadata.v1.StateDigest
-	(*GetExport)(nil),             // 65: rivven.metadata.v1.GetExport
-	(*Export)(nil),                // 66: rivven.metadata.v1.Export
-	(*UseTransactions)(nil),       // 67: rivven.metadata.v1.UseTransactions
-	(*SnapshotEnd)(nil),           // 68: rivven.metadata.v1.SnapshotEnd
-	(*PartitionMove)(nil),         // 69: rivven.metadata.v1.PartitionMove
-	(*Handover)(nil),              // 70: rivven.metadata.v1.Handover
-	(*Copy)(nil),                  // 71: rivven.metadata.v1.Copy
-	(*CopyID)(nil),                // 72: rivven.metadata.v1.CopyID
-	(*Recovery)(nil),              // 73: rivven.metadata.v1.Recovery
-	(*Search)(nil),                // 74: rivven.metadata.v1.Search
-	(*LogEnd)(nil),                // 75: rivven.metadata.v1.LogEnd
-	(*anypb.Any)(nil),             // 76: google.protobuf.Any
-	(*Coordination)(nil),          // 77: rivven.metadata.v1.Coordination
-	(*Lease)(nil),                 // 78: rivven.metadata.v1.Lease
-	(*Claim)(nil),                 // 79: rivven.metadata.v1.Claim
-	(*DeletedTopic)(nil),          // 80: rivven.metadata.v1.DeletedTopic
+	(*PartitionFence)(nil),        // 41: rivven.metadata.v1.PartitionFence
+	(*Batch)(nil),                 // 42: rivven.metadata.v1.Batch
+	(*Noop)(nil),                  // 43: rivven.metadata.v1.Noop
+	(*NodeChanged)(nil),           // 44: rivven.metadata.v1.NodeChanged
+	(*TopicChanged)(nil),          // 45: rivven.metadata.v1.TopicChanged
+	(*PartitionChanged)(nil),      // 46: rivven.metadata.v1.PartitionChanged
+	(*KindChanged)(nil),           // 47: rivven.metadata.v1.KindChanged
+	(*KindPartitionChanged)(nil),  // 48: rivven.metadata.v1.KindPartitionChanged
+	(*ConfigChanged)(nil),         // 49: rivven.metadata.v1.ConfigChanged
+	(*BatchApplied)(nil),          // 50: rivven.metadata.v1.BatchApplied
+	(*TopicView)(nil),             // 51: rivven.metadata.v1.TopicView
+	(*GetTopic)(nil),              // 52: rivven.metadata.v1.GetTopic
+	(*ListTopics)(nil),            // 53: rivven.metadata.v1.ListTopics
+	(*TopicList)(nil),             // 54: rivven.metadata.v1.TopicList
+	(*KindView)(nil),              // 55: rivven.metadata.v1.KindView
+	(*GetKind)(nil),               // 56: rivven.metadata.v1.GetKind
+	(*ListKinds)(nil),             // 57: rivven.metadata.v1.ListKinds
+	(*KindList)(nil),              // 58: rivven.metadata.v1.KindList
+	(*ListNodes)(nil),             // 59: rivven.metadata.v1.ListNodes
+	(*NodeList)(nil),              // 60: rivven.metadata.v1.NodeList
+	(*GetConfig)(nil),             // 61: rivven.metadata.v1.GetConfig
+	(*ListConfig)(nil),            // 62: rivven.metadata.v1.ListConfig
+	(*ConfigList)(nil),            // 63: rivven.metadata.v1.ConfigList
+	(*GetDigest)(nil),             // 64: rivven.metadata.v1.GetDigest
+	(*StateDigest)(nil),           // 65: rivven.metadata.v1.StateDigest
+	(*GetExport)(nil),             // 66: rivven.metadata.v1.GetExport
+	(*Export)(nil),                // 67: rivven.metadata.v1.Export
+	(*UseTransactions)(nil),       // 68: rivven.metadata.v1.UseTransactions
+	(*SnapshotEnd)(nil),           // 69: rivven.metadata.v1.SnapshotEnd
+	(*PartitionMove)(nil),         // 70: rivven.metadata.v1.PartitionMove
+	(*Handover)(nil),              // 71: rivven.metadata.v1.Handover
+	(*Copy)(nil),                  // 72: rivven.metadata.v1.Copy
+	(*CopyID)(nil),                // 73: rivven.metadata.v1.CopyID
+	(*Recovery)(nil),              // 74: rivven.metadata.v1.Recovery
+	(*Search)(nil),                // 75: rivven.metadata.v1.Search
+	(*LogEnd)(nil),                // 76: rivven.metadata.v1.LogEnd
+	(*anypb.Any)(nil),             // 77: google.protobuf.Any
+	(*Coordination)(nil),          // 78: rivven.metadata.v1.Coordination
+	(*Lease)(nil),                 // 79: rivven.metadata.v1.Lease
+	(*Claim)(nil),                 // 80: rivven.metadata.v1.Claim
+	(*DeletedTopic)(nil),          // 81: rivven.metadata.v1.DeletedTopic
 }
 var file_ringactor_metadata_metadata_proto_depIdxs = []int32{
 	0,  // 0: rivven.metadata.v1.Node.state:type_name -> rivven.metadata.v1.NodeState
 	5,  // 1: rivven.metadata.v1.Topic.settings:type_name -> rivven.metadata.v1.TopicSetting
 	1,  // 2: rivven.metadata.v1.Topic.minimum_rule:type_name -> rivven.metadata.v1.MinimumRule
-	69, // 3: rivven.metadata.v1.Partition.move:type_name -> rivven.metadata.v1.PartitionMove
-	70, // 4: rivven.metadata.v1.Partition.handover:type_name -> rivven.metadata.v1.Handover
-	71, // 5: rivven.metadata.v1.Partition.copies:type_name -> rivven.metadata.v1.Copy
-	72, // 6: rivven.metadata.v1.Partition.source:type_name -> rivven.metadata.v1.CopyID
-	73, // 7: rivven.metadata.v1.Partition.recovery:type_name -> rivven.metadata.v1.Recovery
-	74, // 8: rivven.metadata.v1.Partition.search:type_name -> rivven.metadata.v1.Search
-	75, // 9: rivven.metadata.v1.Partition.found:type_name -> rivven.metadata.v1.LogEnd
+	70, // 3: rivven.metadata.v1.Partition.move:type_name -> rivven.metadata.v1.PartitionMove
+	71, // 4: rivven.metadata.v1.Partition.handover:type_name -> rivven.metadata.v1.Handover
+	72, // 5: rivven.metadata.v1.Partition.copies:type_name -> rivven.metadata.v1.Copy
+	73, // 6: rivven.metadata.v1.Partition.source:type_name -> rivven.metadata.v1.CopyID
+	74, // 7: rivven.metadata.v1.Partition.recovery:type_name -> rivven.metadata.v1.Recovery
+	75, // 8: rivven.metadata.v1.Partition.search:type_name -> rivven.metadata.v1.Search
+	76, // 9: rivven.metadata.v1.Partition.found:type_name -> rivven.metadata.v1.LogEnd
 	2,  // 10: rivven.metadata.v1.Kind.type:type_name -> rivven.metadata.v1.KindType
 	8,  // 11: rivven.metadata.v1.Kind.former_owners:type_name -> rivven.metadata.v1.FormerOwner
 	10, // 12: rivven.metadata.v1.KindPartition.replicas:type_name -> rivven.metadata.v1.KindReplica
@@ -5590,37 +5676,38 @@ var file_ringactor_metadata_metadata_proto_depIdxs = []int32{
 	10, // 26: rivven.metadata.v1.KindReplicas.replicas:type_name -> rivven.metadata.v1.KindReplica
 	10, // 27: rivven.metadata.v1.MoveKindPartition.replicas:type_name -> rivven.metadata.v1.KindReplica
 	10, // 28: rivven.metadata.v1.RepairKindPartition.replica:type_name -> rivven.metadata.v1.KindReplica
-	76, // 29: rivven.metadata.v1.Batch.commands:type_name -> google.protobuf.Any
-	3,  // 30: rivven.metadata.v1.NodeChanged.node:type_name -> rivven.metadata.v1.Node
-	50, // 31: rivven.metadata.v1.TopicChanged.topic:type_name -> rivven.metadata.v1.TopicView
-	6,  // 32: rivven.metadata.v1.PartitionChanged.partition:type_name -> rivven.metadata.v1.Partition
-	54, // 33: rivven.metadata.v1.KindChanged.kind:type_name -> rivven.metadata.v1.KindView
-	9,  // 34: rivven.metadata.v1.KindPartitionChanged.partition:type_name -> rivven.metadata.v1.KindPartition
-	76, // 35: rivven.metadata.v1.BatchApplied.results:type_name -> google.protobuf.Any
-	4,  // 36: rivven.metadata.v1.TopicView.topic:type_name -> rivven.metadata.v1.Topic
-	6,  // 37: rivven.metadata.v1.TopicView.partitions:type_name -> rivven.metadata.v1.Partition
-	50, // 38: rivven.metadata.v1.TopicList.topics:type_name -> rivven.metadata.v1.TopicView
-	7,  // 39: rivven.metadata.v1.KindView.kind:type_name -> rivven.metadata.v1.Kind
-	9,  // 40: rivven.metadata.v1.KindView.partitions:type_name -> rivven.metadata.v1.KindPartition
-	54, // 41: rivven.metadata.v1.KindList.kinds:type_name -> rivven.metadata.v1.KindView
-	3,  // 42: rivven.metadata.v1.NodeList.nodes:type_name -> rivven.metadata.v1.Node
-	11, // 43: rivven.metadata.v1.ConfigList.entries:type_name -> rivven.metadata.v1.ConfigEntry
-	3,  // 44: rivven.metadata.v1.Export.nodes:type_name -> rivven.metadata.v1.Node
-	4,  // 45: rivven.metadata.v1.Export.topics:type_name -> rivven.metadata.v1.Topic
-	6,  // 46: rivven.metadata.v1.Export.partitions:type_name -> rivven.metadata.v1.Partition
-	11, // 47: rivven.metadata.v1.Export.config:type_name -> rivven.metadata.v1.ConfigEntry
-	7,  // 48: rivven.metadata.v1.Export.kinds:type_name -> rivven.metadata.v1.Kind
-	9,  // 49: rivven.metadata.v1.Export.kind_partitions:type_name -> rivven.metadata.v1.KindPartition
-	77, // 50: rivven.metadata.v1.Export.coordination:type_name -> rivven.metadata.v1.Coordination
-	78, // 51: rivven.metadata.v1.Export.leases:type_name -> rivven.metadata.v1.Lease
-	79, // 52: rivven.metadata.v1.Export.claims:type_name -> rivven.metadata.v1.Claim
-	80, // 53: rivven.metadata.v1.Export.deleted_topics:type_name -> rivven.metadata.v1.DeletedTopic
-	67, // 54: rivven.metadata.v1.Export.transactions:type_name -> rivven.metadata.v1.UseTransactions
-	55, // [55:55] is the sub-list for method output_type
-	55, // [55:55] is the sub-list for method input_type
-	55, // [55:55] is the sub-list for extension type_name
-	55, // [55:55] is the sub-list for extension extendee
-	0,  // [0:55] is the sub-list for field type_name
+	41, // 29: rivven.metadata.v1.SetConfig.fence:type_name -> rivven.metadata.v1.PartitionFence
+	77, // 30: rivven.metadata.v1.Batch.commands:type_name -> google.protobuf.Any
+	3,  // 31: rivven.metadata.v1.NodeChanged.node:type_name -> rivven.metadata.v1.Node
+	51, // 32: rivven.metadata.v1.TopicChanged.topic:type_name -> rivven.metadata.v1.TopicView
+	6,  // 33: rivven.metadata.v1.PartitionChanged.partition:type_name -> rivven.metadata.v1.Partition
+	55, // 34: rivven.metadata.v1.KindChanged.kind:type_name -> rivven.metadata.v1.KindView
+	9,  // 35: rivven.metadata.v1.KindPartitionChanged.partition:type_name -> rivven.metadata.v1.KindPartition
+	77, // 36: rivven.metadata.v1.BatchApplied.results:type_name -> google.protobuf.Any
+	4,  // 37: rivven.metadata.v1.TopicView.topic:type_name -> rivven.metadata.v1.Topic
+	6,  // 38: rivven.metadata.v1.TopicView.partitions:type_name -> rivven.metadata.v1.Partition
+	51, // 39: rivven.metadata.v1.TopicList.topics:type_name -> rivven.metadata.v1.TopicView
+	7,  // 40: rivven.metadata.v1.KindView.kind:type_name -> rivven.metadata.v1.Kind
+	9,  // 41: rivven.metadata.v1.KindView.partitions:type_name -> rivven.metadata.v1.KindPartition
+	55, // 42: rivven.metadata.v1.KindList.kinds:type_name -> rivven.metadata.v1.KindView
+	3,  // 43: rivven.metadata.v1.NodeList.nodes:type_name -> rivven.metadata.v1.Node
+	11, // 44: rivven.metadata.v1.ConfigList.entries:type_name -> rivven.metadata.v1.ConfigEntry
+	3,  // 45: rivven.metadata.v1.Export.nodes:type_name -> rivven.metadata.v1.Node
+	4,  // 46: rivven.metadata.v1.Export.topics:type_name -> rivven.metadata.v1.Topic
+	6,  // 47: rivven.metadata.v1.Export.partitions:type_name -> rivven.metadata.v1.Partition
+	11, // 48: rivven.metadata.v1.Export.config:type_name -> rivven.metadata.v1.ConfigEntry
+	7,  // 49: rivven.metadata.v1.Export.kinds:type_name -> rivven.metadata.v1.Kind
+	9,  // 50: rivven.metadata.v1.Export.kind_partitions:type_name -> rivven.metadata.v1.KindPartition
+	78, // 51: rivven.metadata.v1.Export.coordination:type_name -> rivven.metadata.v1.Coordination
+	79, // 52: rivven.metadata.v1.Export.leases:type_name -> rivven.metadata.v1.Lease
+	80, // 53: rivven.metadata.v1.Export.claims:type_name -> rivven.metadata.v1.Claim
+	81, // 54: rivven.metadata.v1.Export.deleted_topics:type_name -> rivven.metadata.v1.DeletedTopic
+	68, // 55: rivven.metadata.v1.Export.transactions:type_name -> rivven.metadata.v1.UseTransactions
+	56, // [56:56] is the sub-list for method output_type
+	56, // [56:56] is the sub-list for method input_type
+	56, // [56:56] is the sub-list for extension type_name
+	56, // [56:56] is the sub-list for extension extendee
+	0,  // [0:56] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_metadata_metadata_proto_init() }
@@ -5641,7 +5728,7 @@ func file_ringactor_metadata_metadata_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_metadata_metadata_proto_rawDesc), len(file_ringactor_metadata_metadata_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   66,
+			NumMessages:   67,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -19,6 +19,12 @@ type Bucket interface {
 	Delete(ctx context.Context, names []string) error
 }
 
+// Lifecycle is implemented by a store that has rules which delete or move objects by themselves.
+type Lifecycle interface {
+	// ExpiringRule names a rule that would take away the objects in a folder, or returns "".
+	ExpiringRule(ctx context.Context, folder string) (string, error)
+}
+
 // ErrArchived is the error of Get for an object that is listed, but must be brought back from an archive
 // before anybody can read it. It counts as [fs.ErrNotExist].
 var ErrArchived error = archivedError{}

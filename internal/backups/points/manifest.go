@@ -21,15 +21,19 @@ import (
 // The third version differs only in that its logs may contain batches which release 0.10 would restore, but couldn't read.
 // The fourth does the same for release 0.11 and large batches, and the fifth for release 0.12 and batches of more than
 // 65,536 records. The second to the fourth are only read.
+// The sixth has logs whose older events are in an archive, which release 0.13 would take for deleted.
 const (
 	manifestMagic         = "RVPOIN01"
 	manifestMagicWithLogs = "RVPOIN02"
 	manifestMagic3        = "RVPOIN03"
 	manifestMagic4        = "RVPOIN04"
 	manifestMagic5        = "RVPOIN05"
+	manifestMagic6        = "RVPOIN06"
 )
 
-var manifestMagics = []string{manifestMagic, manifestMagicWithLogs, manifestMagic3, manifestMagic4, manifestMagic5}
+var manifestMagics = []string{
+	manifestMagic, manifestMagicWithLogs, manifestMagic3, manifestMagic4, manifestMagic5, manifestMagic6,
+}
 
 // The errors of points that can't be read.
 var (
@@ -204,6 +208,9 @@ func (m *Manifest) encode() ([]byte, error) {
 }
 
 func (m *Manifest) magic() string {
+	if slices.ContainsFunc(m.Logs, func(l *Log) bool { return l.Archive != nil }) {
+		return manifestMagic6
+	}
 	if len(m.Logs) > 0 && m.HasManyRecords {
 		return manifestMagic5
 	}
@@ -226,7 +233,7 @@ func decodeManifest(data []byte) (*Manifest, error) {
 	case len(data) < len(manifestMagic) || string(data[:version]) != manifestMagic[:version]:
 		return nil, fmt.Errorf("%w: it does not start like a manifest", ErrDamaged)
 	case !slices.Contains(manifestMagics, string(data[:len(manifestMagic)])):
-		return nil, fmt.Errorf("%w, %q, and this version reads up to %q: use the version that wrote it", ErrNewerFormat, data[version:len(manifestMagic)], manifestMagic5[version:])
+		return nil, fmt.Errorf("%w, %q, and this version reads up to %q: use the version that wrote it", ErrNewerFormat, data[version:len(manifestMagic)], manifestMagic6[version:])
 	}
 	m := &Manifest{}
 	text, err := packing.Keys(nil).Unpack(data[len(manifestMagic):])

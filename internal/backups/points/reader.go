@@ -37,6 +37,9 @@ type Reader struct {
 	bucket bucket.Bucket
 }
 
+// Bucket returns the bucket that has the point.
+func (r *Reader) Bucket() bucket.Bucket { return r.bucket }
+
 // Open reads the manifest of a point. An error may also wrap [ErrNewerFormat].
 func Open(ctx context.Context, b bucket.Bucket, p Point) (*Reader, error) {
 	if p.Size <= 0 {

@@ -670,4 +670,52 @@ var (
 			Description: "A client may stand still, because its role doesn't allow what it asks for.",
 		},
 	})
+	ArchiveBehind = declare(Type{
+		Cause: "archive_behind", ExitCode: 88,
+		Summary: "old records can't leave a node's disk",
+		Detail:  "The message says how long the disk will last.",
+		Link:    "operate/tiered-storage.md#when-the-destination-fails",
+		Alert: &Alert{
+			Name: "RivvenArchiveBehind", For: 5 * time.Minute,
+			Description: "The node keeps more than the local limits of its topics, and refuses appends once its disk is full.",
+		},
+	})
+	ArchiveUnreadable = declare(Type{
+		Cause: "archive_unreadable", ExitCode: 89,
+		Summary: "a node can't read the archive",
+		Link:    "operate/tiered-storage.md#when-the-destination-fails",
+		Alert: &Alert{
+			Name: "RivvenArchiveUnreadable", For: 5 * time.Minute,
+			Description: "Readers of old records wait. Appends and readers of recent records go on.",
+		},
+	})
+	ArchiveDamaged = declare(Type{
+		Cause: "archive_damaged", ExitCode: 90, Shared: true,
+		Summary: "the destination has lost archived records",
+		Link:    "operate/tiered-storage.md#when-the-destination-loses-records",
+		Alert: &Alert{
+			Name: "RivvenArchiveDamaged", For: time.Minute, Critical: true,
+			Description: "Readers stop at the lost records, and the disks drop nothing until an operator has looked.",
+		},
+	})
+	ArchiveFailing = declare(Type{
+		Cause: "archive_failing", ExitCode: 91, Shared: true,
+		Summary: "the archive is paused, or can't be checked",
+		Link:    "operate/tiered-storage.md#when-the-destination-fails",
+		Alert: &Alert{
+			Name: "RivvenArchiveFailing", For: 10 * time.Minute,
+			Description: "The destination isn't the archive's, has a rule that would expire it, or refuses requests.",
+		},
+	})
+	ArchiveBorrowed = declare(Type{
+		Cause: "archive_borrowed", ExitCode: 92, Impact: Advisory, Shared: true,
+		Summary: "a restored cluster shares an archive with another",
+		Link:    "operate/tiered-storage.md#after-a-restore",
+	})
+	ArchiveStrays = declare(Type{
+		Cause: "archive_strays", ExitCode: 93, Impact: Advisory, Shared: true,
+		Summary: "the archive has objects that no topic needs",
+		Detail:  "They are kept.",
+		Link:    "reference/archive-rules.md#what-is-deleted",
+	})
 )

@@ -68,6 +68,12 @@ const (
 	GroupOffsetBytes
 	NumbersPerBlock
 
+	// Of the archives of logs.
+	ArchiveSectionBytes
+	ArchiveExtentBytes
+	ArchiveFanout
+	ArchiveKeyLifetime
+
 	// Count is the number of names.
 	Count
 )

@@ -29,7 +29,8 @@ const sweepsPerKeep = 64
 //  2. It uploads snapshots for the groups that need one, makes a cut, and uploads the logs up to it (chains.go).
 //     Then it adds the logs of topics (topics_point.go), as far as the destination has room (room.go).
 //  3. It writes the manifest.
-//  4. If no other attempt has begun, it notes the point. Every later attempt will follow it, so it may sweep.
+//  4. If no other attempt has begun, it notes the point. Every later attempt will follow it, so it may sweep,
+//     and let the disks drop what the point knows to be archived (archive_release.go).
 type attempt struct {
 	*task
 	token uint64
@@ -52,6 +53,8 @@ type attempt struct {
 	manifestBytes        int64
 	// hasPurged means that the point needs no object with trimmed events.
 	hasPurged bool
+
+	archives archiveCut
 }
 
 func (a *attempt) run(ctx context.Context) {
@@ -61,9 +64,10 @@ func (a *attempt) run(ctx context.Context) {
 		func() error { return a.claim(ctx) },
 		func() error { return a.findPrevious(ctx) },
 		func() error { return a.noteStarts(ctx) },
-		func() (err error) { cut, err = a.extendChains(ctx); return err },
+		func() (err error) { cut, err = a.cutWithArchives(ctx); return err },
 		func() error { return a.saveTopics(ctx, cut) },
 		func() (err error) { cut, err = a.repeatCut(ctx, cut); return err },
+		func() error { return a.noteArchives(ctx) },
 		func() (err error) { name, err = a.nameOf(ctx, cut); return err },
 		func() error { return a.writer.Close(ctx, name, a.manifestOf(cut)) },
 		func() error { return a.commit(ctx, name, cut) },
@@ -72,6 +76,7 @@ func (a *attempt) run(ctx context.Context) {
 			return
 		}
 	}
+	a.tendArchives(ctx)
 	if a.note.Unswept {
 		a.sweep(ctx, name, a.manifestOf(cut))
 	}

@@ -15,6 +15,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/internal/backups/archive"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
 
 const (
@@ -33,6 +35,8 @@ type cluster struct {
 	system  *actors.System
 	env     actors.Env
 	timeout time.Duration
+	// archives reads the node's copy of the metadata.
+	archives *archive.Catalog
 	// isPublic says that anybody may read the errors, as with those of restore points.
 	isPublic bool
 
@@ -69,6 +73,7 @@ func newCluster(ctx actor.Context, cfg Config, timeout time.Duration) *cluster {
 		groups:  []*group{own},
 		rand:    system.Env().Rand("backup"),
 	}
+	c.archives = topiclog.ArchivesOf(ctx.ActorSystem())
 	c.noteProgress()
 	c.countGroups()
 	return c

@@ -80,7 +80,7 @@ func (c *collector) Receive(ctx actor.Context) {
 func (c *collector) start(ctx actor.Context, m *Next) {
 	system, self := ctx.ActorSystem(), ctx.Self()
 	c.cluster = newCluster(ctx, c.cfg, cmp.Or(m.Timeout, defaultTimeout))
-	f := &file{cluster: c.cluster, partial: m.Partial, withoutLogs: m.WithoutLogs}
+	f := &file{cluster: c.cluster, partial: m.Partial, withoutLogs: m.WithoutLogs, withoutArchive: m.WithoutArchive}
 	f.deliver = func(ctx context.Context, p *Part) error {
 		_, err := live.Ask(ctx, system, self, &offer{part: p})
 		return err

@@ -19,6 +19,9 @@
 // A collector keeps the metadata and one chunk in memory, and nothing on disk. So a group can't
 // change its source after its first chunk: if that node stays away, the backup fails.
 //
+// A point refers to the archives of tiered logs, and saves only what follows them (archive_point.go). Its writer then
+// lets the disks drop that part (archive_release.go), and checks and sweeps the archives (archive_check.go).
+//
 // A node with a [Schedule] also runs a scheduler. The voters among these compare the settings of all nodes
 // (census.go), and so agree on one writer, which is usually the leader of the metadata. The writer starts one
 // attempt after the other, each of which writes a restore point to a bucket (attempt.go, and package

@@ -16,6 +16,8 @@ type file struct {
 	*cluster
 	partial     bool
 	withoutLogs bool
+	// withoutArchive saves only what the disks have of each log.
+	withoutArchive bool
 	// deliver returns once the caller has a part.
 	deliver func(context.Context, *Part) error
 

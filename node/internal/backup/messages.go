@@ -22,6 +22,8 @@ type Next struct {
 	Timeout time.Duration
 	// WithoutLogs leaves out the events of all topics.
 	WithoutLogs bool
+	// WithoutArchive leaves out the events that are only in the archive.
+	WithoutArchive bool
 }
 
 // Cancel ends a backup. It has no answer. Local message.

@@ -86,7 +86,10 @@ func (s *scheduler) report(ctx actor.Context) {
 	} else {
 		s.meters.failing.Set(0)
 	}
-	for _, p := range []actors.Problem{failure, damageOf(&s.note.Losses), shortfallOf(&s.note.Logs), disagreementOf(s.census.Differences(s.duty.policy))} {
+	problems := []actors.Problem{
+		failure, damageOf(&s.note.Losses), shortfallOf(&s.note.Logs), disagreementOf(s.census.Differences(s.duty.policy)),
+	}
+	for _, p := range append(problems, s.archiveProblems()...) {
 		if s.replica.GetLeader() == nil { // its note may be old
 			p.Message = ""
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/backups/packing"
 	"github.com/hupe1980/rivven-cluster/internal/backups/points"
 	"github.com/hupe1980/rivven-cluster/internal/backups/policy"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
 
 const (
@@ -33,6 +34,8 @@ type Schedule struct {
 	EncryptTo   []string
 	Recipients  packing.Recipients // parsed from EncryptTo
 	ClusterName string
+	// Lifecycle is nil unless the bucket can show its rules.
+	Lifecycle bucket.Lifecycle
 }
 
 // GetStatus asks for a *client.BackupStatus, which is nil if the node has no schedule. Local message.
@@ -68,6 +71,8 @@ type scheduler struct {
 	// The cluster gets a rest until these moments, however long the tasks take.
 	attemptFrom, checkFrom time.Duration
 
+	archives archiveWatch
+
 	reported  map[string]bool // by cause
 	isStopped bool
 }
@@ -88,6 +93,7 @@ func (s *scheduler) Receive(ctx actor.Context) {
 	case *actor.Stopping, *actor.Restarting:
 		s.abandon()
 		s.count.stop()
+		s.archives.witness.stop()
 		s.isStopped = true
 	case *watchDue:
 		if m.of == s {
@@ -101,6 +107,7 @@ func (s *scheduler) Receive(ctx actor.Context) {
 		m.serve(ctx)
 	case *taskEnded:
 		m.task.stop()
+		s.archives.onEnd(s, m.task)
 		switch rested := s.env.Boot() + min(s.every()/10, restMax); m.task {
 		case s.attempt:
 			s.attemptFrom = rested
@@ -117,6 +124,7 @@ func (s *scheduler) start(ctx actor.Context) {
 	s.env, s.log, s.meters = system.Env(), system.Log().Named("backup"), newMeters(system.Metrics())
 	s.own, s.reported = s.settings(), map[string]bool{}
 	s.seenAt, s.madeAt = s.env.Boot(), s.env.Boot()
+	s.archives.catalog = topiclog.ArchivesOf(ctx.ActorSystem())
 	s.watch(ctx)
 }
 
@@ -178,6 +186,7 @@ func (s *scheduler) act(ctx actor.Context) {
 	if s.duty.err == nil {
 		s.staffedAt = now
 	}
+	s.witnessMarker(ctx)
 	if s.duty.writer != s.cfg.NodeID {
 		s.abandon()
 		return
@@ -192,10 +201,14 @@ func (s *scheduler) act(ctx actor.Context) {
 		k := &check{task: s.check}
 		k.start(ctx, k.run, k.noteError)
 	}
+	s.checkArchives(ctx, now)
 }
 
 // dueAt returns when the next attempt begins.
 func (s *scheduler) dueAt() time.Duration {
+	if s.archives.catalog.PointWanted() != 0 {
+		return s.archives.urgentFrom
+	}
 	if n := &s.note; max(n.brokenThrough(), n.Logs.brokenThrough()) >= s.newest.Ticket || n.Policy.Target != s.duty.policy.Target { // also if there is no point
 		return s.attemptFrom
 	}
@@ -247,4 +260,5 @@ func (s *scheduler) elapsedAt(previous points.Name, at time.Duration) time.Durat
 func (s *scheduler) abandon() {
 	s.attempt.stop()
 	s.check.stop()
+	s.archives.check.stop()
 }

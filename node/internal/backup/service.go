@@ -97,6 +97,8 @@ func (s *service) Receive(ctx actor.Context) {
 		ctx.Forward(s.scheduler)
 	case *GetKeys:
 		s.answerKeys(ctx)
+	case *GetArchives, *ResumeArchive, *AdoptArchive:
+		s.serveArchives(ctx, m)
 	case order:
 		s.noteOrder(ctx, m)
 	case *Next:

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/backups/archive"
 	"github.com/hupe1980/rivven-cluster/node/coord"
 	"github.com/hupe1980/rivven-cluster/node/internal/locks/coordapi"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -15,10 +16,18 @@ import (
 // them out.
 const HiddenPrefix = actors.ReservedPrefix + "access/"
 
-// afterHidden is greater than all hidden keys, and less than all later ones that can be written.
-const afterHidden = actors.ReservedPrefix + "access0"
+// afterHidden returns a key that doesn't exist, and follows all that are hidden together with a key.
+func afterHidden(key string) string {
+	if strings.HasPrefix(key, archive.KeyPrefix) {
+		return actors.ReservedPrefix + "archive0"
+	}
+	return actors.ReservedPrefix + "access0"
+}
 
-func isHidden(key string) bool { return strings.HasPrefix(key, HiddenPrefix) }
+// isHidden also covers the keys of the archives, some of which are secrets.
+func isHidden(key string) bool {
+	return strings.HasPrefix(key, HiddenPrefix) || strings.HasPrefix(key, archive.KeyPrefix)
+}
 
 // A Reader reads keys with a function that has the metadata group answer a query. Its methods return
 // the errors of that function. With stale they read from the node's own replica.
@@ -27,7 +36,7 @@ type Reader func(context.Context, *consensus.Query) (*consensus.Answer, error)
 // Get returns a key. The group refuses one that doesn't exist.
 func (read Reader) Get(ctx context.Context, key string, stale bool) (coord.Entry, error) {
 	if isHidden(key) {
-		key = afterHidden // it doesn't exist
+		key = afterHidden(key)
 	}
 	answer, err := read(ctx, &consensus.Query{Request: consensus.Pack(&metadata.GetConfig{Key: key}), Stale: stale})
 	if err != nil {
@@ -51,7 +60,8 @@ func (read Reader) List(ctx context.Context, q *metadata.ListConfig, stale bool)
 		}
 	}
 	if page.More && len(page.Entries) == 0 { // callers continue after the last key of a page
-		return read.List(ctx, &metadata.ListConfig{Prefix: q.GetPrefix(), After: afterHidden, Limit: q.GetLimit()}, stale)
+		after := afterHidden(list.Entries[len(list.Entries)-1].GetKey())
+		return read.List(ctx, &metadata.ListConfig{Prefix: q.GetPrefix(), After: after, Limit: q.GetLimit()}, stale)
 	}
 	return page, err
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/backups/archive"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -38,5 +39,29 @@ func TestAllReadsEveryPageOrFails(t *testing.T) {
 	}
 	if _, err := read.All(t.Context(), "1/"); !errors.Is(err, consensus.ErrBusy) {
 		t.Errorf("the second page has failed, and the error is %v", err)
+	}
+}
+
+func TestSecretsAreHidden(t *testing.T) {
+	machine, keys := metadata.New(), []string{"a", HiddenPrefix + "x", archive.KeyPrefix + "keys/1", archive.KeyPrefix + "state", "z"}
+	for i, key := range keys {
+		if _, err := machine.Apply(consensus.Entry{Index: uint64(i + 1), Command: &metadata.SetConfig{Key: key}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	read := Reader(func(_ context.Context, q *consensus.Query) (*consensus.Answer, error) {
+		request, _ := consensus.Unpack(q.GetRequest())
+		result, err := machine.Query(request)
+		if err != nil {
+			return nil, err
+		}
+		return &consensus.Answer{Result: consensus.Pack(result)}, nil
+	})
+	page, err := read.List(t.Context(), &metadata.ListConfig{After: "a", Limit: 1}, false)
+	if err != nil || len(page.Entries) != 1 || page.Entries[0].Key != "z" {
+		t.Errorf("the list goes on with %+v, error %v", page, err)
+	}
+	if e, err := read.Get(t.Context(), keys[2], false); err == nil {
+		t.Errorf("a reader gets %+v", e)
 	}
 }

@@ -13,9 +13,9 @@ func TestGoodSettings(t *testing.T) {
 	}{
 		{nil, Retention{}},
 		{map[string]string{"owner": "0", "logging": "-1"}, Retention{}},
-		{map[string]string{MaxAge: "1s", MaxBytes: "1KiB"}, Retention{time.Second, 1024, false}},
-		{map[string]string{MaxAge: "90s", MaxBytes: "500MiB"}, Retention{90 * time.Second, 500 << 20, false}},
-		{map[string]string{MaxAge: "7d12h", MaxBytes: "10GB"}, Retention{180 * time.Hour, 10e9, false}},
+		{map[string]string{MaxAge: "1s", MaxBytes: "1KiB"}, Retention{MaxAge: time.Second, MaxBytes: 1024}},
+		{map[string]string{MaxAge: "90s", MaxBytes: "500MiB"}, Retention{MaxAge: 90 * time.Second, MaxBytes: 500 << 20}},
+		{map[string]string{MaxAge: "7d12h", MaxBytes: "10GB"}, Retention{MaxAge: 180 * time.Hour, MaxBytes: 10e9}},
 		{map[string]string{MaxAge: "12h"}, Retention{MaxAge: 12 * time.Hour}},
 		{map[string]string{MaxBytes: "1.1 gb"}, Retention{MaxBytes: 1.1e9}},
 		{map[string]string{MaxBytes: "1048576"}, Retention{MaxBytes: 1 << 20}},
@@ -31,13 +31,15 @@ func TestBadSettingSetsNoLimitAtAll(t *testing.T) {
 	for key, values := range map[string][]string{
 		MaxAge:        {"", "0", "0s", "-1", "-7d", "7", "604800000", "999ms", "1M", "w", "-1w", "1w-1d", "1d1w", "1w7", "15251w", "15250w2d", "forever", "106752d", "106751d24h", "9999999h"},
 		MaxBytes:      {"", "0", "0GB", "-1", "-1GB", "500", "1048575", "1023B", "10G", "10M", "1e9", "NaN", "1,000MB", "8388608TiB", "9223372036854775808", strings.Repeat("9", 400)},
+		LocalAge:      {"", "0", "7", "999ms"},
+		LocalBytes:    {"", "0", "500"},
 		Compression:   {"", "gzip", "true"},
 		"log.max_ago": {"7d"},
 		"Log.max_age": {"7d"},
 		"log.":        {""},
 
 		"log.kafka.segment.ms":            {"", "0", "1h"},
-		"log.kafka.remote.storage.enable": {"true"},
+		"log.kafka.remote.storage.enable": {"yes"},
 		"log.kafka.unknown":               {"1"},
 	} {
 		for _, value := range values {

@@ -25,6 +25,7 @@ const (
 var lookalikes = map[string]string{
 	"retention": MaxAge, "retentionms": MaxAge, "retentionminutes": MaxAge, "retentionhours": MaxAge, "maxage": MaxAge,
 	"retentionbytes": MaxBytes, "maxbytes": MaxBytes,
+	"localage": LocalAge, "localbytes": LocalBytes,
 	"compression": Compression, "compressiontype": Compression,
 	"backup": Backup, "compact": Compact, "compaction": Compact,
 }

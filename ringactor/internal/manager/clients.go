@@ -157,7 +157,8 @@ func (c *topicClients) write(ctx actor.Context, w *nodeview.WriteTopics, done fu
 	command = withNewestRules(command)
 	level, _ := metadata.CommandLevel(command)
 	if update, ok := command.(*metadata.UpdateTopicConfig); ok {
-		if err := checkChange(c.m.cache.state.Topic(update.Name), update); err != nil {
+		t := c.m.cache.state.Topic(update.Name)
+		if err := cmp.Or(checkChange(t, update), c.m.checkTieringChange(t, update)); err != nil {
 			done(nil, c.refuse(partition.CodeInvalid, "topic %q: %v", update.Name, err))
 			return
 		}

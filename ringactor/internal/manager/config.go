@@ -48,6 +48,7 @@ type Config struct {
 	ReplacementDelay  time.Duration
 	ReplicationFactor int
 	LogDefaults       map[string]string
+	HasBackups        bool
 	RequestTimeout    time.Duration
 	MaxPending        int
 }

@@ -20,7 +20,7 @@ func (r *topicRequests) withDefaults(request *partition.CreateTopic) *partition.
 		return request
 	}
 	var defaults map[string]string
-	if state.WouldTrack(name) && !r.hasOwnStorage(name) {
+	if state.WouldTrack(name) && !r.m.hasOwnStorage(name) {
 		defaults = r.m.cfg.LogDefaults
 	}
 	all := kafkasettings.WithDefaults(given, defaults, request.GetAdopt())

@@ -58,7 +58,7 @@ func (r *topicRequests) settleCompaction(request *partition.CreateTopic) (*parti
 			request.GetName(), request.GetId(), logsettings.Compact, isCompacted)
 	}
 	if isCompacted || asked == "true" {
-		if r.hasOwnStorage(request.GetName()) {
+		if r.m.hasOwnStorage(request.GetName()) {
 			return nil, needsFiles(request.GetName())
 		}
 		request = proto.CloneOf(request)
@@ -80,8 +80,8 @@ func needsFiles(topic string) *partition.Failed {
 }
 
 // hasOwnStorage reports whether this node would keep a topic in anything but the library's files.
-func (r *topicRequests) hasOwnStorage(topic string) bool {
-	for _, d := range r.m.cfg.Topics {
+func (m *manager) hasOwnStorage(topic string) bool {
+	for _, d := range m.cfg.Topics {
 		if metadata.MatchTopic(d.Pattern, topic) {
 			return !d.IsBuiltIn
 		}

@@ -116,6 +116,10 @@ func (r *topicRequests) createTopic(ctx actor.Context, request *partition.Create
 	if failure == nil && !t.Tracked && logsettings.IsCompacted(command.Id) {
 		failure = needsFiles(t.Name)
 	}
+	t.Id = command.Id
+	if err := r.m.checkTiering(t, (&metadata.Topic{Settings: command.Settings}).SettingsMap()); failure == nil && err != nil {
+		failure = failed(partition.CodeInvalid, "topic %q: %v", t.Name, err)
+	}
 	if failure == nil {
 		failure = checkShare(state, request.GetShare(), 1, request.GetPartitions()*factor)
 	}

@@ -18,7 +18,7 @@ func Commands(p *command.Program) []*cobra.Command {
 		topicCommands{p}.command(), kindCommands{p}.command(), a.partitions(), kvCommands{p}.command(), raftCommands{p}.command(),
 		leaseCommands{p}.command(), a.lock(), lockCommands{p}.command(), limitCommands{p}.command(), runCommands{p}.command(),
 		scheduleCommands{p}.command(), consumerCommands{p}.command(), transactionCommands{p}.command(),
-		indexCommands{p}.command(), a.deploy(),
+		indexCommands{p}.command(), archiveCommands{p}.command(), a.deploy(),
 		a.repair(), a.log(), a.check(), a.debug(),
 	}
 }

@@ -260,7 +260,8 @@ func (a topicCommands) acceptLoss(o *command.Connection) *cobra.Command {
 		Long: `Give up the events of a replicated log that are damaged in all copies, which
 ends the finding topic_events_lost. "topics describe" shows their offsets. All
 other events stay, and readers are still told of the gap. Without PARTITION, the
-loss is accepted in all partitions that have one.
+loss is accepted in all partitions that have one. The same goes for the events
+that a topic's archive has lost, and the finding archive_damaged.
 
 In a compacted topic, the loss can be the last values of keys of any age, or
 tombstones, whose keys then return.
@@ -291,8 +292,9 @@ func partitionsWithLoss(ctx context.Context, c *client.Client, name string) (par
 	hasLoss := func(r client.LogReplica) bool {
 		return r.Cleaning != nil && r.Cleaning.Incomplete || slices.ContainsFunc(r.Gaps, func(g client.LogGap) bool { return g.Lost && !g.Accepted })
 	}
+	inArchive := damagedArchives(ctx, c, name)
 	for _, p := range log.Partitions {
-		if slices.ContainsFunc(p.Replicas, hasLoss) {
+		if slices.ContainsFunc(p.Replicas, hasLoss) || slices.Contains(inArchive, p.Partition) {
 			partitions = append(partitions, p.Partition)
 		}
 	}

@@ -37,7 +37,7 @@ func (a program) backup() *cobra.Command {
 func (a program) backupSave() *cobra.Command {
 	var o command.Connection
 	var timeout time.Duration
-	var partial, withoutLogs, quiet, compress, unencrypted bool
+	var partial, withoutLogs, withoutArchive, quiet, compress, unencrypted bool
 	var encryptTo []string
 	c := &cobra.Command{
 		Use: "save FILE", Short: "Save the state of the whole cluster, with all that was acknowledged before", Args: cobra.ExactArgs(1),
@@ -48,7 +48,7 @@ has the setting backup.encrypt_to, FILE is encrypted for those keys.
 
 The logs of all topics follow the groups, except for those with log.backup=false. If a group or
 a log can't be read, the command fails and names it. With --partial it saves the others. A topic
-that is deleted meanwhile is left out and named.`,
+that is deleted meanwhile is left out and named. Tiered topics include their archives.`,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
 			recipients, err := packing.ParseRecipients(encryptTo)
 			if err != nil {
@@ -66,6 +66,7 @@ that is deleted meanwhile is left out and named.`,
 			ctx, watch := watchProgress(ctx, timeout)
 			defer watch.stop()
 			options := client.BackupOptions{Partial: partial, WithoutLogs: withoutLogs, Unencrypted: true} // pack encrypts it
+			options.WithoutArchive = withoutArchive
 			progress := io.Writer(watch)
 			if !quiet {
 				report := a.Progress()
@@ -90,6 +91,7 @@ that is deleted meanwhile is left out and named.`,
 	o.Flags(c)
 	c.Flags().DurationVar(&timeout, "backup-timeout", time.Hour, "how long it may make no progress")
 	c.Flags().BoolVar(&withoutLogs, "without-logs", false, "leave out the events of all topics")
+	c.Flags().BoolVar(&withoutArchive, "without-archive", false, "leave out the events that are only in the archive")
 	c.Flags().BoolVar(&partial, "partial", false, "save the backup even if groups or logs are missing")
 	c.Flags().BoolVar(&compress, "compress", false, "compress FILE with Zstandard")
 	c.Flags().StringArrayVar(&encryptTo, "encrypt-to", nil, "encrypt FILE for this public key instead of the\ncluster's; can be repeated")

@@ -89,6 +89,9 @@ func (a program) writeRestoredLogs(b *bytes.Buffer, logs []recovery.Log) {
 	for _, folder := range folders {
 		fmt.Fprintf(b, "the logs are in %s\n", folder)
 	}
+	if slices.ContainsFunc(logs, func(l recovery.Log) bool { return l.HasArchive }) {
+		b.WriteString("tiered topics read any older events from the archive, so keep backup.to as it was\n")
+	}
 	if survivors > 0 {
 		fmt.Fprintf(b, "the node still had copies of %s, which keep all their events\n", plural.Of(survivors, "log"))
 	}

@@ -36,7 +36,8 @@ func (s backupHandlers) getBackup(w http.ResponseWriter, r *http.Request) error 
 	partial, partialErr := flag(r, "partial")
 	progress, progressErr := flag(r, "progress")
 	withoutLogs, logsErr := flag(r, "without_logs")
-	if err := errors.Join(partialErr, progressErr, logsErr); err != nil {
+	withoutArchive, archiveErr := flag(r, "without_archive")
+	if err := errors.Join(partialErr, progressErr, logsErr, archiveErr); err != nil {
 		return err
 	}
 	if s.cfg.Self.ClusterID() == "" {
@@ -49,6 +50,7 @@ func (s backupHandlers) getBackup(w http.ResponseWriter, r *http.Request) error 
 	head := recovery.Header{ClusterID: s.cfg.Self.ClusterID(), ClusterName: s.cfg.Self.ClusterName, NodeID: s.cfg.Self.ID, Created: time.Now().UTC()}
 	out := &backupWriter{w: w, control: http.NewResponseController(w)}
 	pid, request := s.backupActor(), backup.Next{Partial: partial, WithoutLogs: withoutLogs, Timeout: s.cfg.RequestTimeout}
+	request.WithoutArchive = withoutArchive
 	defer func() { s.cfg.System.Root.Send(pid, &backup.Cancel{ID: request.ID}) }()
 	parts := &backupParts{part: &backup.Part{}, ask: func() (*backup.Part, error) {
 		ctx, cancel := context.WithTimeout(r.Context(), backupStall)

@@ -89,6 +89,51 @@ paths:
         '401': {$ref: '#/components/responses/Error'}
         '403': {$ref: '#/components/responses/Error'}
         '503': {$ref: '#/components/responses/Error'}
+  /v1/archive:
+    get:
+      operationId: getArchives
+      summary: How much of each tiered topic is on the disks, in the archive, and on its way there.
+      responses:
+        '200':
+          description: The topics, and the state of the archive.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Archives'}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '409': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+        '504': {$ref: '#/components/responses/Error'}
+  /v1/archive/adopt:
+    post:
+      operationId: adoptArchive
+      summary: Let a restored cluster delete from the archive that it has inherited.
+      responses:
+        '204': {description: The archive is adopted.}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '409': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+        '504': {$ref: '#/components/responses/Error'}
+  /v1/archive/resume:
+    post:
+      operationId: resumeArchive
+      summary: Let the disks drop archived records again after the destination has lost some, and check the archive.
+      parameters:
+      - name: accept_missing
+        in: query
+        description: Go on at a destination that lacks the archive.
+        schema: {type: boolean}
+      responses:
+        '204': {description: The cluster has noted the request.}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '409': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+        '504': {$ref: '#/components/responses/Error'}
   /v1/backup:
     get:
       operationId: getBackup
@@ -102,6 +147,10 @@ paths:
       - name: without_logs
         in: query
         description: Leave out the events of all topics.
+        schema: {type: boolean}
+      - name: without_archive
+        in: query
+        description: Leave out the events that are only in the archive.
         schema: {type: boolean}
       - name: unencrypted
         in: query
@@ -4232,6 +4281,42 @@ components:
       type: object
       required: [total]
       description: AddPartitions says how many partitions a topic should have.
+    ArchivedTopic:
+      properties:
+        topic: {type: string}
+        topic_id: {type: string}
+        partitions: {type: integer}
+        local_bytes: {type: integer, description: '`local_bytes` is on the leaders'' disks, and `archived_bytes` in the archive. Recent records can be in both.'}
+        archived_bytes: {type: integer, description: '`local_bytes` is on the leaders'' disks, and `archived_bytes` in the archive. Recent records can be in both.'}
+        pending_bytes: {type: integer, description: '`pending_bytes` waits for its upload. `unreleased_bytes` is uploaded, and stays on the disks until the next restore point.'}
+        unreleased_bytes: {type: integer, description: '`pending_bytes` waits for its upload. `unreleased_bytes` is uploaded, and stays on the disks until the next restore point.'}
+        unanswered: {type: integer, description: '`unanswered` counts the partitions whose leaders didn''t answer. `local_bytes` and `pending_bytes` leave those out.'}
+        lost_events: {type: integer, minimum: 0, description: '`lost_events` counts the records that the archive has lost, and `damaged` has their partitions. An accepted loss doesn''t count.'}
+        damaged:
+          items: {type: integer, minimum: 0}
+          type: array
+          description: '`lost_events` counts the records that the archive has lost, and `damaged` has their partitions. An accepted loss doesn''t count.'
+        deleted: {type: boolean, description: '`deleted` means that the topic no longer exists. Its archive goes once no kept restore point has it.'}
+      type: object
+      required: [topic, topic_id, partitions, local_bytes, archived_bytes, pending_bytes, unreleased_bytes]
+      description: ArchivedTopic sums up the partitions of a tiered topic. Sizes are those of one copy on a disk.
+    Archives:
+      properties:
+        topics:
+          items: {$ref: '#/components/schemas/ArchivedTopic'}
+          type: array
+          description: '`topics` has those with an archive, in the order of their names.'
+        paused: {type: string, description: '`paused` says why nothing is uploaded, and the disks drop nothing. It is empty otherwise.'}
+        loss: {type: string, description: '`loss` describes what the destination has lost. The disks drop nothing until [Client.ResumeArchive] has been called.'}
+        borrowed_bytes: {type: integer, description: '`borrowed_bytes` is the size of the objects that belong to the cluster from which this one was restored.'}
+        adopted:
+          items: {type: string}
+          type: array
+          description: '`adopted` has the clusters whose archives this one has taken over.'
+        checked: {type: string, format: date-time, description: '`checked` is when the last check of the archive ended.'}
+      type: object
+      required: [topics]
+      description: Archives describes the tiered storage of a cluster.
     BackupKeys:
       properties:
         encrypted: {type: boolean, description: '`encrypted` says that the cluster encrypts, even if this node doesn''t have the keys.'}
@@ -4808,6 +4893,12 @@ components:
           - issuer_unreachable
           - users_unconfirmed
           - user_refused
+          - archive_behind
+          - archive_unreadable
+          - archive_damaged
+          - archive_failing
+          - archive_borrowed
+          - archive_strays
         nodes:
           items: {$ref: '#/components/schemas/NodeID'}
           type: array

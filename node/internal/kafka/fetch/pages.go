@@ -101,6 +101,8 @@ func (q pageQuery) fetch(
 		WantsAll:     q.wantsAll,
 		StaysInZone:  true,
 		Memory:       memory,
+
+		DefersArchive: wait == 0, // a tail waits for it, so that the request's other partitions needn't
 	}
 	events, kept, err := topiclog.RawOf(logs).FetchWithin(ctx, q.known.LeaderBounds, q.key, q.offset, how)
 	if !slices.ContainsFunc(kept, func(b kafkabatch.Stored) bool { return b.Codec() > q.newestCodec }) {

@@ -46,6 +46,8 @@ type tail struct {
 	key topic.Key
 	// offset is the high-water mark at which the tail waits, and start is the log's start offset.
 	offset, start uint64
+	// end is the mark that its requests are told. It lies after offset if the tail waits for the archive.
+	end uint64
 	// wantsAll is the isolation level of its requests. A tail for committed records also waits at an open one, until the ledger wakes it.
 	wantsAll bool
 	cancel   context.CancelFunc
@@ -97,6 +99,7 @@ func (ts *Tails) ensure(s *slot, start uint64, by *wire.Call) bool {
 	defer ts.mu.Unlock()
 	if t := ts.find(s.key, s.offset, s.wantsAll); t != nil {
 		t.start = max(t.start, start)
+		t.end = max(t.end, uint64(max(s.answer.HighWatermark, 0)))
 		t.confirmedAt = max(t.confirmedAt, s.confirmedAt)
 		return true
 	}
@@ -107,6 +110,7 @@ func (ts *Tails) ensure(s *slot, start uint64, by *wire.Call) bool {
 	ctx, cancel := context.WithCancel(ts.ctx)
 	t := &tail{key: s.key, offset: s.offset, wantsAll: s.wantsAll, start: start, confirmedAt: s.confirmedAt,
 		user: by.User(), cancel: cancel, waiters: map[*fetchRequest]struct{}{}}
+	t.end = max(s.offset, uint64(max(s.answer.HighWatermark, 0)))
 	ts.byKey[s.key] = append(ts.byKey[s.key], t)
 	go ts.run(ctx, t, s.pageQuery)
 	return true
@@ -131,7 +135,7 @@ func (ts *Tails) join(f *fetchRequest, s *slot) (_ *page, wasAwaited bool) {
 		t.waiters[f] = struct{}{}
 		t.wasJoined = true
 		s.tail = t
-		s.setBounds(t.start, t.offset)
+		s.setBounds(t.start, t.end)
 	case t.page.codec <= s.newestCodec && len(t.page.batches) <= min(withOverhead(s.maxBytes), f.maxBytes-f.size):
 		p := t.page
 		ts.remove(t)

@@ -1093,15 +1093,18 @@ type Answer struct {
 	// The reader should take the page from its own node's replica.
 	UseCopy bool `protobuf:"varint,8,opt,name=use_copy,json=useCopy,proto3" json:"use_copy,omitempty"`
 	// The events from the reader's position up to at are damaged in the sender's copy.
-	Gap           *Gap       `protobuf:"bytes,9,opt,name=gap,proto3" json:"gap,omitempty"`
-	Patch         *Patch     `protobuf:"bytes,10,opt,name=patch,proto3" json:"patch,omitempty"`
-	Bytes         int64      `protobuf:"varint,11,opt,name=bytes,proto3" json:"bytes,omitempty"` // of the whole log, for an Export
-	Peak          uint64     `protobuf:"varint,12,opt,name=peak,proto3" json:"peak,omitempty"`   // for SkipOlder: an offset that probably lies shortly before the highest time
-	Undecided     *Undecided `protobuf:"bytes,13,opt,name=undecided,proto3" json:"undecided,omitempty"`
-	Floor         uint64     `protobuf:"varint,14,opt,name=floor,proto3" json:"floor,omitempty"`  // for an Export, whose start is that of the stored batches
-	Bounds        []*Bounds  `protobuf:"bytes,30,rep,name=bounds,proto3" json:"bounds,omitempty"` // one for each Question
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Gap       *Gap       `protobuf:"bytes,9,opt,name=gap,proto3" json:"gap,omitempty"`
+	Patch     *Patch     `protobuf:"bytes,10,opt,name=patch,proto3" json:"patch,omitempty"`
+	Bytes     int64      `protobuf:"varint,11,opt,name=bytes,proto3" json:"bytes,omitempty"` // of the whole log, for an Export
+	Peak      uint64     `protobuf:"varint,12,opt,name=peak,proto3" json:"peak,omitempty"`   // for SkipOlder: an offset that probably lies shortly before the highest time
+	Undecided *Undecided `protobuf:"bytes,13,opt,name=undecided,proto3" json:"undecided,omitempty"`
+	Floor     uint64     `protobuf:"varint,14,opt,name=floor,proto3" json:"floor,omitempty"`  // for an Export, whose start is that of the stored batches
+	Bounds    []*Bounds  `protobuf:"bytes,30,rep,name=bounds,proto3" json:"bounds,omitempty"` // one for each Question
+	// The events from start up to this offset are only in the archive. A Read begins there, or a search by time may end there.
+	ArchivedTo      uint64 `protobuf:"varint,20,opt,name=archived_to,json=archivedTo,proto3" json:"archived_to,omitempty"`
+	UnarchivedBytes int64  `protobuf:"varint,21,opt,name=unarchived_bytes,json=unarchivedBytes,proto3" json:"unarchived_bytes,omitempty"` // for an Export
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Answer) Reset() {
@@ -1237,6 +1240,20 @@ func (x *Answer) GetBounds() []*Bounds {
 		return x.Bounds
 	}
 	return nil
+}
+
+func (x *Answer) GetArchivedTo() uint64 {
+	if x != nil {
+		return x.ArchivedTo
+	}
+	return 0
+}
+
+func (x *Answer) GetUnarchivedBytes() int64 {
+	if x != nil {
+		return x.UnarchivedBytes
+	}
+	return 0
 }
 
 // Undecided says where a log may have records of open or lost transactions.
@@ -2579,7 +2596,7 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\rskips_records\x18\n" +
 	" \x01(\bR\fskipsRecordsB\n" +
 	"\n" +
-	"\b_wait_ms\"\xd1\x04\n" +
+	"\b_wait_ms\"\x9d\x05\n" +
 	"\x06Answer\x12.\n" +
 	"\x05start\x18\x01 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x05start\x12*\n" +
 	"\x03end\x18\x02 \x01(\v2\x18.rivven.topiclog.v1.MarkR\x03end\x12(\n" +
@@ -2596,7 +2613,10 @@ const file_ringactor_topiclog_internal_logpb_log_proto_rawDesc = "" +
 	"\x04peak\x18\f \x01(\x04R\x04peak\x12;\n" +
 	"\tundecided\x18\r \x01(\v2\x1d.rivven.topiclog.v1.UndecidedR\tundecided\x12\x14\n" +
 	"\x05floor\x18\x0e \x01(\x04R\x05floor\x122\n" +
-	"\x06bounds\x18\x1e \x03(\v2\x1a.rivven.topiclog.v1.BoundsR\x06bounds\"\x86\x01\n" +
+	"\x06bounds\x18\x1e \x03(\v2\x1a.rivven.topiclog.v1.BoundsR\x06bounds\x12\x1f\n" +
+	"\varchived_to\x18\x14 \x01(\x04R\n" +
+	"archivedTo\x12)\n" +
+	"\x10unarchived_bytes\x18\x15 \x01(\x03R\x0funarchivedBytes\"\x86\x01\n" +
 	"\tUndecided\x127\n" +
 	"\x06firsts\x18\x01 \x03(\v2\x1f.rivven.topiclog.v1.FirstRecordR\x06firsts\x12!\n" +
 	"\funknown_from\x18\x02 \x01(\x04R\vunknownFrom\x12\x1d\n" +

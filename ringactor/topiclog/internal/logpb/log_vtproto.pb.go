@@ -964,6 +964,20 @@ func (m *Answer) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 			dAtA[i] = 0xf2
 		}
 	}
+	if m.UnarchivedBytes != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.UnarchivedBytes))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xa8
+	}
+	if m.ArchivedTo != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ArchivedTo))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xa0
+	}
 	if m.Floor != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Floor))
 		i--
@@ -2639,6 +2653,12 @@ func (m *Answer) SizeVT() (n int) {
 	}
 	if m.Floor != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Floor))
+	}
+	if m.ArchivedTo != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.ArchivedTo))
+	}
+	if m.UnarchivedBytes != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.UnarchivedBytes))
 	}
 	if len(m.Bounds) > 0 {
 		for _, e := range m.Bounds {
@@ -5882,6 +5902,44 @@ func (m *Answer) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.Floor |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 20:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ArchivedTo", wireType)
+			}
+			m.ArchivedTo = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.ArchivedTo |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 21:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field UnarchivedBytes", wireType)
+			}
+			m.UnarchivedBytes = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.UnarchivedBytes |= int64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

@@ -43,6 +43,7 @@ func (es *exports) admit(ctx actor.Context, m *logpb.Request) {
 		l.cleaning.keepStart(time.Duration(m.Export.KeepStartMs) * time.Millisecond)
 		answer := es.bounds()
 		answer.Bytes = l.disk.Bytes
+		answer.UnarchivedBytes = l.retention.tier.report.PendingBytes
 		l.confirmations.answer(ctx, ctx.Sender(), answer)
 	case storage.Compare(through, l.committed()) > 0:
 		ctx.Respond(changing())

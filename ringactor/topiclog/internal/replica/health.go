@@ -105,11 +105,11 @@ func (h *health) publish(ctx actor.Context, now time.Duration) time.Duration {
 		s.FutureMs = l.retention.postdated.timeMs
 		s.ExpiryWaits = l.retention.waitsForClocks || s.FutureMs != 0
 	}
-	s.Start = min(r.disk.readableStart().Offset, r.safe)
+	s.Start = min(r.logStart().Offset, r.safe)
 	s.End = r.disk.end.Offset
 	s.Safe = r.safe
 	s.Bytes = r.disk.Bytes
-	s.OldestMs = r.disk.OldestMs
+	s.OldestMs = r.oldestMs()
 	h.entry.Set(*s)
 	if h.report.Full {
 		return now + roomPause

@@ -46,6 +46,8 @@ type leader struct {
 	// marker is the batch without events with which the epoch begins, and beforeMarker where the log ended before it.
 	marker       *logpb.Batch
 	beforeMarker topic.Position
+	// hasReachedArchive means that the log is known not to end before its archive.
+	hasReachedArchive bool
 	// unstored has batches that were sent to the followers, but for which the disk had no room. They are tried again at storeAt.
 	unstored []*logpb.Batch
 	storeAt  time.Duration
@@ -144,6 +146,7 @@ func (l *leader) onRequest(ctx actor.Context, m *logpb.Request) {
 	case m.WantsUndecided:
 		answer := l.answer()
 		answer.Undecided = l.transactions.before(ctx, l.highWatermark)
+		answer.Undecided.UnknownFrom = max(answer.Undecided.UnknownFrom, l.archivedTo()) // only decided records are archived
 		l.confirmations.answer(ctx, ctx.Sender(), answer)
 	case m.Hint:
 		ctx.Respond(l.answer())
@@ -169,7 +172,7 @@ func (l *leader) committed() topic.Position {
 
 // answer returns an answer with the log's bounds.
 func (l *leader) answer() *logpb.Answer {
-	return &logpb.Answer{Start: logpb.MarkOf(l.disk.readableStart()), End: logpb.MarkOf(l.committed())}
+	return &logpb.Answer{Start: logpb.MarkOf(l.logStart()), End: logpb.MarkOf(l.committed())}
 }
 
 func (l *leader) lost(next topic.Position, why string, offset uint64) *logpb.Answer {
@@ -236,6 +239,9 @@ func (l *leader) isStuck(now time.Duration) bool {
 }
 
 func (l *leader) nextJob(ctx actor.Context) *job {
+	if j := l.reachArchive(); j != nil {
+		return j
+	}
 	if l.marker == nil {
 		l.beforeMarker, l.tail = l.disk.end, l.disk.end
 		l.marker = &logpb.Batch{Epoch: l.epoch, Offset: l.tail.Offset, Time: l.timeMs()}

@@ -138,7 +138,7 @@ var errNoSafeEvent = failure(partition.CodeUnavailable, "this replica has no saf
 
 // bounds returns an answer with the bounds within which a reader is served.
 func (rs *reads) bounds(r *reader) *logpb.Answer {
-	answer := &logpb.Answer{Start: logpb.MarkOf(rs.r.disk.readableStart()), At: logpb.MarkOf(r.from)}
+	answer := &logpb.Answer{Start: logpb.MarkOf(rs.r.logStart()), At: logpb.MarkOf(r.from)}
 	end, high := rs.r.disk.end, r.request.GetHigh()
 	switch l, _ := rs.authority(r); {
 	case l != nil:
@@ -177,14 +177,14 @@ func (rs *reads) place(ctx actor.Context, r *reader) {
 // the offset below which the reader may read. l is nil only if there is an event for the reader.
 func (rs *reads) check(ctx actor.Context, r *reader) (l *leader, high uint64, ok bool) {
 	l, refusal := rs.authority(r)
-	start, high := rs.r.disk.readableStart(), rs.bounds(r).End.GetOffset()
+	start, high := rs.r.logStart(), rs.bounds(r).End.GetOffset()
 	if r.fromStart {
 		r.from, r.isChecked = start, true
 	}
 	isBare := r.from.Epoch == 0 || r.from.Offset == 0
 	switch {
 	case r.gone:
-	case l == nil && (r.from.Offset < start.Offset || r.from.Offset >= high || r.from.Epoch > rs.r.disk.end.Epoch):
+	case l == nil && (r.from.Offset < max(start.Offset, rs.r.archivedTo()) || r.from.Offset >= high || r.from.Epoch > rs.r.disk.end.Epoch):
 		rs.finish(ctx, r, refusal)
 	case l == nil:
 		r.isChecked, ok = r.isChecked || isBare, true
@@ -192,6 +192,10 @@ func (rs *reads) check(ctx actor.Context, r *reader) (l *leader, high uint64, ok
 		rs.finish(ctx, r, laterCursor())
 	case r.from.Offset < start.Offset:
 		rs.finish(ctx, r, l.lost(start, "the events before offset %d have been removed", start.Offset))
+	case r.from.Offset < l.archivedTo() && !r.isSearch():
+		answer := rs.bounds(r)
+		answer.ArchivedTo = l.archivedTo()
+		rs.finish(ctx, r, answer)
 	case !isBare && r.from.Epoch != l.epoch:
 		ok = true
 	case r.from.Offset > l.tail.Offset:
@@ -260,13 +264,17 @@ func (rs *reads) onErrand(ctx actor.Context, r *reader, e *errand) {
 		rs.finish(ctx, r, answer)
 	case r.seekMs != nil:
 		r.from = e.from
-		if start := l.disk.readableStart(); r.from.Offset < start.Offset {
+		if start := l.logStart(); r.from.Offset < start.Offset {
 			r.from = start
 		}
 		if r.from.Offset >= l.highWatermark {
 			r.from = l.committed()
 		}
-		rs.finishConfirmed(ctx, l, r, rs.bounds(r))
+		answer := rs.bounds(r)
+		if r.from.Offset <= l.archivedTo() {
+			answer.ArchivedTo = l.archivedTo()
+		}
+		rs.finishConfirmed(ctx, l, r, answer)
 	default:
 		r.isChecked = true
 		rs.place(ctx, r)

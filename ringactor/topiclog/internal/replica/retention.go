@@ -37,6 +37,7 @@ type retention struct {
 	// waitsForClocks means that events would have expired by some clocks, but that no majority agrees.
 	waitsForClocks bool
 	postdated      postdated
+	tier           tier
 }
 
 // trim is a caller's request to remove the events before a cursor.
@@ -44,6 +45,8 @@ type trim struct {
 	caller *actor.PID
 	before topic.Position
 	since  time.Duration
+	// isChecked means that the cursor belongs to this log, and that the index of its archive has yet to start there.
+	isChecked bool
 	// isDone means that the leader has removed them, and waits for its followers to reach start and floor.
 	isDone bool
 	start  topic.Position
@@ -63,13 +66,19 @@ func (rt *retention) onChange() {
 	limits.Compress = false
 	if limits != rt.limits {
 		rt.limits, rt.dueAt, rt.waitsForClocks = limits, 0, false
+		rt.tier = tier{}
 	}
 	if limits.MaxAge == 0 {
 		rt.postdated = postdated{}
 	}
 }
 
-func (rt *retention) onGrowth() { rt.dueAt = 0 }
+func (rt *retention) onGrowth() {
+	rt.dueAt = 0
+	if rt.hasGrownMuch() {
+		rt.notBefore = 0
+	}
+}
 
 func (rt *retention) adopt(start topic.Position, floor uint64) {
 	rt.adoptedFloor = max(rt.adoptedFloor, floor)
@@ -79,7 +88,7 @@ func (rt *retention) adopt(start topic.Position, floor uint64) {
 }
 
 func (rt *retention) nextCheck() time.Duration {
-	if l := rt.l; rt.limits == (logsettings.Retention{}) || l.isolated || l.superseded {
+	if l := rt.l; rt.limits == (logsettings.Retention{}) && l.archive.index() == nil || l.isolated || l.superseded {
 		return never
 	}
 	if !rt.l.hasHighWatermark { // it usually is in a moment, but not if the disks have no room at all
@@ -102,6 +111,7 @@ func (rt *retention) admit(ctx actor.Context, before topic.Position) {
 }
 
 func (rt *retention) advance(ctx actor.Context, now time.Duration) (wakeAt time.Duration) {
+	rt.followArchive()
 	wakeAt = rt.nextCheck()
 	if wakeAt <= now { // it gets its turn at the storage
 		wakeAt = now + retentionPause
@@ -128,15 +138,22 @@ func (rt *retention) dismiss(ctx actor.Context) {
 	rt.trims = nil
 }
 
+// mayAdopt reports whether the leader's log should move its start to that of a follower.
+func (rt *retention) mayAdopt(start topic.Position) bool {
+	l := rt.l
+	isInLog := storage.Compare(start, l.disk.start) > 0 && storage.Compare(start, l.disk.end) <= 0
+	return isInLog && !l.isDamaged() && l.archive.allowsStart(start.Offset)
+}
+
 func (rt *retention) nextJob(actor.Context) *job {
-	if start := rt.adopted; storage.Compare(start, rt.l.disk.start) > 0 && storage.Compare(start, rt.l.disk.end) <= 0 && !rt.l.isDamaged() {
+	if start := rt.adopted; rt.mayAdopt(start) {
 		return &job{pool: &rt.l.node.writing, work: func(ctx context.Context, log packedLog) error { return log.TruncateStart(ctx, start) }}
 	}
 	if floor := rt.adoptedFloor; floor > max(rt.takenFloor, rt.l.disk.readableStart().Offset) {
 		rt.takenFloor = floor
 		return &job{pool: &rt.l.node.writing, work: func(ctx context.Context, log packedLog) error { return log.RaiseFloor(ctx, floor) }}
 	}
-	if i := slices.IndexFunc(rt.trims, func(t *trim) bool { return !t.isDone }); i >= 0 {
+	if i := slices.IndexFunc(rt.trims, rt.needsJob); i >= 0 {
 		return rt.trim(rt.trims[i])
 	}
 	if now := rt.l.env.Boot(); now >= rt.nextCheck() {
@@ -155,6 +172,7 @@ func (rt *retention) trim(t *trim) *job {
 	} else if l.node.view.Table().State.MinFeatureLevel() >= featurelevel.ExactStart {
 		remove = hideBefore
 	}
+	awaitsIndex := rt.isBeyondIndex(t)
 	withdraw := func() (wasWaiting bool) {
 		count := len(rt.trims)
 		rt.trims = slices.DeleteFunc(rt.trims, func(other *trim) bool { return other == t })
@@ -166,13 +184,14 @@ func (rt *retention) trim(t *trim) *job {
 			if start, _ := log.Bounds(); before.Epoch != 0 && before.Offset > start.Offset {
 				parted, err = findCursor(ctx, log, before)
 			}
-			if err != nil || parted != nil {
+			if err != nil || parted != nil || awaitsIndex {
 				return err
 			}
 			return remove(ctx, log, before.Offset)
 		},
 		then: func(ctx actor.Context) {
-			t.isDone, t.start = true, l.disk.start
+			t.isChecked = true
+			t.isDone, t.start = !awaitsIndex, l.disk.start
 			t.floor = l.disk.Floor.Offset
 			if parted != nil && withdraw() {
 				l.confirmations.answer(ctx, t.caller, l.parted(*parted))
@@ -202,6 +221,7 @@ func (rt *retention) expire() *job {
 	if l.env.Boot() >= rt.postdated.dueAt(limits.MaxAge) {
 		outlived = rt.postdated.end
 	}
+	step := rt.newTierStep()
 	return &job{
 		pool: &l.node.writing,
 		work: func(ctx context.Context, log packedLog) (err error) {
@@ -214,9 +234,13 @@ func (rt *retention) expire() *job {
 				return err
 			}
 			offset = max(offset, outlived)
+			if step != nil {
+				return step.run(ctx, log, min(offset, high))
+			}
 			return removeBefore(ctx, log, min(offset, high))
 		},
 		then: func(actor.Context) {
+			defer rt.finishTierStep(step)
 			if outlived > 0 { // next may describe events that are gone now
 				rt.postdated, rt.dueAt = postdated{}, 0
 				return

@@ -50,6 +50,8 @@ type Log interface {
 	SkipOlder(ctx context.Context, from uint64, ms int64) (next, peak uint64, err error)
 	// StartFor returns the last position up to an offset at which a batch with events ends.
 	StartFor(ctx context.Context, offset uint64) (topic.Position, error)
+	// BytesFrom returns the size of the frames from the one with an offset on. Before the start, that is all of them.
+	BytesFrom(ctx context.Context, offset uint64) (int64, error)
 	// RaiseFloor durably notes that readers get no event before an offset inside a batch. The status has the result.
 	RaiseFloor(ctx context.Context, offset uint64) error
 	// Stamps returns what the log remembers of the writers before its start, or nil.

@@ -102,6 +102,19 @@ func (l *log) SkipOlder(ctx context.Context, from uint64, ms int64) (next, peak 
 	return next, peak, err
 }
 
+// BytesFrom implements [Log].
+func (l *log) BytesFrom(ctx context.Context, offset uint64) (bytes int64, _ error) {
+	err := l.use(func() error {
+		if offset >= l.frames.tail.end.Offset {
+			return nil
+		}
+		pos, err := l.frames.locate(ctx, max(offset, l.head.readableStart().end.Offset))
+		bytes = l.frames.tail.pos - pos
+		return err
+	})
+	return bytes, err
+}
+
 // StartFor implements [Log].
 func (l *log) StartFor(ctx context.Context, offset uint64) (start topic.Position, _ error) {
 	err := l.use(func() (err error) {

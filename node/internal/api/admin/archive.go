@@ -1,0 +1,36 @@
+package admin
+
+import (
+	"net/http"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/api/admin/internal/backend"
+	"github.com/hupe1980/rivven-cluster/node/internal/backup"
+)
+
+func (s backupHandlers) getArchives(_ http.ResponseWriter, r *http.Request) (*client.Archives, error) {
+	if s.cfg.Self.ClusterID() == "" {
+		return nil, &client.Error{Code: client.CodeUnavailable, Message: "this node has no state yet"}
+	}
+	answer, err := backend.AskReplica[*backup.Archives](r.Context(), s.backend, s.backupActor(), &backup.GetArchives{})
+	if err == nil {
+		err = answer.Err
+	}
+	if err != nil {
+		return nil, backend.GroupError(actors.GroupMeta, err)
+	}
+	return &answer.Archives, nil
+}
+
+func (s backupHandlers) resumeArchive(_ http.ResponseWriter, r *http.Request) (none, error) {
+	acceptsMissing, err := flag(r, "accept_missing")
+	if err != nil {
+		return nil, err
+	}
+	return s.order(r, &backup.ResumeArchive{AcceptsMissing: acceptsMissing})
+}
+
+func (s backupHandlers) adoptArchive(_ http.ResponseWriter, r *http.Request) (none, error) {
+	return s.order(r, &backup.AdoptArchive{})
+}

@@ -1,0 +1,117 @@
+package tiering
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/internal/backups/archive"
+	"github.com/hupe1980/rivven-cluster/internal/backups/bucket"
+	"github.com/hupe1980/rivven-cluster/internal/backups/logcopy"
+)
+
+// askTimeout limits the wait for one part. Its download goes on, and the reader's next attempt joins it.
+const askTimeout = 10 * time.Second
+
+// ErrPending is for a reader that doesn't wait. What it needs is being downloaded.
+var ErrPending = errors.New("the events are being downloaded")
+
+var errNoDestination = errors.New("this node has no backup.to")
+
+// noBucket is the destination of a node that has none. Readers only get and list.
+type noBucket struct{ bucket.Bucket }
+
+func (noBucket) Get(context.Context, string, int64, int64) ([]byte, error) {
+	return nil, errNoDestination
+}
+
+func (noBucket) List(context.Context, string, string) ([]bucket.Object, error) {
+	return nil, errNoDestination
+}
+
+// Reader returns a reader that uses the node's cache.
+func (n *Node) Reader(log logcopy.Key, x *archive.Index) *archive.Reader {
+	r := &archive.Reader{Bucket: cmp.Or[bucket.Bucket](n.destination().Bucket, noBucket{}), Log: log, Index: x, Keys: n.Keys}
+	r.Cache = func(ctx context.Context, p archive.Part) (any, error) { return n.ask(ctx, &get{Part: p}) }
+	return r
+}
+
+func (n *Node) cache() (*actor.PID, error) {
+	return n.life.Spawn(cacheName, func() actor.Actor { return &cache{} })
+}
+
+func (n *Node) ask(ctx context.Context, request *get) (any, error) {
+	pid, err := n.cache()
+	if err != nil {
+		return nil, err
+	}
+	res, err := n.life.Ask(ctx, pid, request, askTimeout)
+	if answer, ok := res.(*got); ok {
+		return answer.value, answer.err
+	}
+	return nil, fmt.Errorf("the destination has not answered: %w", err)
+}
+
+// Reading says how to read.
+type Reading struct {
+	// Until is the offset up to which the reader may go on in the archive. The node fetches ahead for it.
+	Until uint64
+	// IsHasty returns ErrPending instead of waiting for the bucket.
+	IsHasty bool
+}
+
+// Read is [archive.Reader.At] for a reader of events. Unlike that, it returns an *archive.LossError only for events that
+// are really lost, and records those in the index.
+func (n *Node) Read(ctx context.Context, r *archive.Reader, offset uint64, how Reading) (logcopy.Piece, error) {
+	at := *r
+	at.Cache = func(ctx context.Context, p archive.Part) (any, error) {
+		return n.ask(ctx, &get{Part: p, isHasty: how.IsHasty})
+	}
+	piece, err := at.At(ctx, offset)
+	if pid, stopped := n.cache(); err == nil && stopped == nil {
+		n.system.Root.Send(pid, &readAhead{reader: *r, offset: offset, until: how.Until})
+	}
+	loss, isLost := errors.AsType[*archive.LossError](err)
+	switch {
+	case !isLost || r.Index.GapAt(offset) != nil:
+		return piece, err
+	case how.IsHasty:
+		return piece, ErrPending
+	}
+	confirm := archive.Part{ID: archive.PartID{Log: r.Log, End: loss.End.Offset, Offset: -2}}
+	confirm.Load = func(ctx context.Context) (any, error) { return nil, n.confirm(ctx, r, loss) }
+	if _, err := n.ask(ctx, &get{Part: confirm, isBrief: true}); err != nil {
+		return piece, err
+	}
+	return piece, loss
+}
+
+// confirm records a loss, unless the node may have looked in the wrong place.
+func (n *Node) confirm(ctx context.Context, r *archive.Reader, loss *archive.LossError) error {
+	state := n.State()
+	if state.Marker != 0 && (state.To != n.destination().To || state.Pause != "") {
+		return errors.New(cmp.Or(state.Pause, "this node has another backup.to than the archive"))
+	}
+	owners := []string{loss.Owner}
+	if loss.Owner == "" {
+		owners = n.Keys().Owners()
+	}
+	for _, owner := range owners {
+		isHere, _, err := archive.Markers(ctx, r.Bucket, owner)
+		switch {
+		case err != nil:
+		case !isHere:
+			err = archive.ErrNoMarker
+		case owner == state.Owner:
+			err = archive.CheckMarker(ctx, r.Bucket, owner, state.Marker)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return n.NoteLoss(ctx, archive.Log{Key: r.Log, Index: r.Index}, loss)
+}
