@@ -20,7 +20,7 @@ import (
 
 // checkTiering refuses tiered storage for a topic that can't have it. t has its name and id, and says if it is tracked.
 func (m *manager) checkTiering(t *metadata.Topic, settings map[string]string) error {
-	why := ""
+	var why string
 	switch level := m.cache.state.MinFeatureLevel(); {
 	case !(kafkasettings.Topic{Settings: settings}).IsTiered():
 		return nil
