@@ -23,6 +23,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/hupe1980/rivven-cluster/internal/process/heapfloor"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/testkit/versus/localnodes"
@@ -180,6 +181,7 @@ func TestRates(t *testing.T) {
 	if *measureFor == 0 {
 		t.Skip("it measures only with -rates")
 	}
+	heapfloor.Start(0) // as in rivven-node, and for both systems
 	grains := startGrains(t)
 	for _, count := range []uint32{12, 200} {
 		t.Run(fmt.Sprint(count), func(t *testing.T) {
