@@ -27,7 +27,7 @@ var stacks = []stack{
 		"~storage/... ~keymap ~logsettings",
 		"ringactor/...",
 		`ringactor ringactor/durable ringactor/router/... ringactor/workflow/... ringactor/topiclog
-		 ringactor/topiclog/consumer ringactor/topiclog/internal/ledgerkind ringactor/topiclog/internal/ledgerclient
+		 ringactor/topiclog/consumer/... ringactor/topiclog/internal/ledgerkind ringactor/topiclog/internal/ledgerclient
 		 ~durable/... ~ordinary/... ~protocol ~reports/... ~values/...`,
 	}},
 	{"a replica applies results to tables, and knows neither turns nor an app's types", []string{
@@ -50,7 +50,8 @@ var stacks = []stack{
 		"node/internal/kafka/...",
 		"node/internal/kafka/wire | node/internal/kafka/records node/internal/kafka/cluster",
 		`node/internal/kafka/admin | node/internal/kafka/discovery | node/internal/kafka/fetch |
-		 node/internal/kafka/groups | node/internal/kafka/produce | node/internal/kafka/transactions`,
+		 node/internal/kafka/groups | node/internal/kafka/produce | node/internal/kafka/shares |
+		 node/internal/kafka/transactions`,
 		"node/kafka node/internal/kafka/kafkatest",
 	}},
 }
@@ -75,7 +76,7 @@ var seams = []rule{
 	{
 		"simulated code takes its time from actors.Env, and only calls from outside of actors wait",
 		`ours !node/... !testkit/... !remote !internal/process/lifetime !ringactor/router !ringactor/topic
-		 !ringactor/topiclog !ringactor/topiclog/consumer !ringactor/topiclog/internal/replica
+		 !ringactor/topiclog !ringactor/topiclog/consumer/... !ringactor/topiclog/internal/replica
 		 !ringactor/topiclog/internal/cleaner !ringactor/topiclog/internal/ledgerclient !ringactor/topiclog/internal/tiering
 		 !~attempts !~durable/fronts/kindclient !~durable/serving/activityrunner`,
 		"actors/live",

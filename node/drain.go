@@ -179,11 +179,12 @@ func (d *drainer) finishAttempts(ctx actor.Context) {
 	})
 }
 
-// consumers returns the agents of this node's consumers.
+// consumers returns the agents of this node's consumers and queues.
 func (d *drainer) consumers() (agents []*actor.PID) {
 	for _, k := range d.root.node.opts.kinds {
 		id := actors.NameRing + "/" + k.Name
-		if strings.HasPrefix(k.Name, consumer.KindPrefix) && d.root.isRunning(id) {
+		hasAgent := strings.HasPrefix(k.Name, consumer.KindPrefix) || strings.HasPrefix(k.Name, consumer.QueuePrefix)
+		if hasAgent && d.root.isRunning(id) {
 			agents = append(agents, d.root.pid(id))
 		}
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // consumersWork returns the partitions in which consumers have events left, and a text that changes whenever a cursor does.
-// It sends requests only if the app has a consumer.
+// It sends requests only if the app has a consumer or a queue.
 func (a *appRun) consumersWork() (work []boundary.Work, cursors string) {
 	var kinds []string
 	for n := range a.world.View().Table().Nodes() {
@@ -22,6 +22,9 @@ func (a *appRun) consumersWork() (work []boundary.Work, cursors string) {
 	slices.Sort(kinds)
 	for _, kind := range slices.Compact(kinds) {
 		name, ok := strings.CutPrefix(kind, consumer.KindPrefix)
+		if !ok {
+			name, ok = strings.CutPrefix(kind, consumer.QueuePrefix)
+		}
 		if !ok {
 			continue
 		}
@@ -36,6 +39,10 @@ func (a *appRun) consumersWork() (work []boundary.Work, cursors string) {
 			for _, p := range d.Partitions {
 				who := boundary.Actor{Kind: name, Key: fmt.Sprintf("%s/%d", d.Topic, p.Partition)}
 				cursors += p.Cursor + " "
+				if p.Queue != nil {
+					cursors += fmt.Sprint(p.Queue.Dead, p.Queue.Locked, " ")
+					work = append(work, queueWork(who, p.Queue)...)
+				}
 				switch {
 				case p.State == inspection.ConsumerFailing, p.State == inspection.ConsumerLost:
 					work = append(work, boundary.Work{Actor: who, Condition: boundary.Failing, Text: "the consumer is stuck: " + p.Error})
@@ -47,4 +54,16 @@ func (a *appRun) consumersWork() (work []boundary.Work, cursors string) {
 		})
 	}
 	return work, cursors
+}
+
+// queueWork returns what a partition of a queue leaves to an operator.
+func queueWork(who boundary.Actor, q *inspection.QueueFigures) (work []boundary.Work) {
+	if q.Stopped != "" {
+		work = append(work, boundary.Work{Actor: who, Condition: boundary.Failing, Text: "the queue has stopped: " + q.Stopped})
+	}
+	if q.Dead > 0 {
+		text := fmt.Sprintf("the queue has %d dead records, from offset %d on", q.Dead, *q.FirstDead)
+		work = append(work, boundary.Work{Actor: who, Condition: boundary.DeadLetter, Text: text})
+	}
+	return work
 }

@@ -43,6 +43,7 @@ func (n *Node) problemsOf(answer any, err error) error {
 			f.Cause == client.CauseTransactionsTorn || f.Cause == client.CauseUniqueStale || f.Cause == client.CauseQueriesFailing ||
 			f.Cause == client.CauseTopicRetentionOff || f.Cause == client.CauseTopicExpiryWaits && strings.Contains(f.Message, "in the future") ||
 			f.Cause == client.CauseDeadLetters && n.world.bank != nil && n.world.bank.HasDeadLetters() ||
+			f.Cause == client.CauseQueueDeadRecords || // an app's scenario reports them as leftovers
 			f.Cause == client.CauseConsumerStuck && strings.Contains(f.Message, "waits for the topic") ||
 			manual && f.Cause == client.CauseUnderReplicated && strings.Contains(f.Message, "1 group, such as the metadata")
 	})

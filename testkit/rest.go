@@ -39,6 +39,7 @@ var pendingLimits = []struct {
 	{regexp.MustCompile(`with \*observer\.timer`), 3},                // one for each of its routines
 	{regexp.MustCompile(`with \*manager\.planDue`), 64},              // one for each death, until its node would be replaced
 	{regexp.MustCompile(`^tasks of .*/rivven-consumer-`), 8},         // one for each partition, and a few more
+	{regexp.MustCompile(`^tasks of .*rivven-queue-`), 16},            // the same
 }
 
 func pendingLimitOf(what string) int {

@@ -15,9 +15,11 @@ type Consumer struct {
 	Topic string `json:"topic"`
 	// Lag counts the events after the cursors, in all partitions whose lag is known.
 	Lag uint64 `json:"lag"`
-	// Failing counts the partitions that are failing or lost, and Unknown those whose lag is unknown.
+	// Failing counts the partitions that are failing, lost or stopped, and Unknown those whose lag is unknown.
 	Failing int `json:"failing"`
 	Unknown int `json:"unknown"`
+	// Queue is nil unless the consumer is a queue.
+	Queue *QueueFigures `json:"queue,omitempty"`
 	// Problem says why nothing is known about the partitions.
 	Problem    string              `json:"problem,omitempty"`
 	Partitions []ConsumerPartition `json:"partitions,omitempty"`
@@ -40,6 +42,8 @@ type ConsumerPartition struct {
 	Error string `json:"error,omitempty"`
 	// ErrorTime is when that error first occurred.
 	ErrorTime *time.Time `json:"error_time,omitempty"`
+	// Queue is nil unless the consumer is a queue. Offset is then that of the first unfinished record, and Node is 0.
+	Queue *QueueFigures `json:"queue,omitempty"`
 }
 
 // ConsumerState says whether a consumer gets on in a partition. Later versions may add states.
@@ -51,6 +55,7 @@ const (
 	ConsumerRunning ConsumerState = "running" // it handles events, or waits for new ones
 	ConsumerFailing ConsumerState = "failing" // its last attempt has failed, and is repeated
 	ConsumerLost    ConsumerState = "lost"    // the events at its cursor are gone, so it needs a reset
+	ConsumerStopped ConsumerState = "stopped" // a queue takes no new records there until an operator acts
 )
 
 // ResetConsumer says where to move a consumer's cursors. Set exactly one of Start, End, Time and Offset.

@@ -88,6 +88,8 @@ const (
 	CauseArchiveFailing     Cause = "archive_failing"      // 91: the archive is paused, or can't be checked
 	CauseArchiveBorrowed    Cause = "archive_borrowed"     // 92: a restored cluster shares an archive with another
 	CauseArchiveStrays      Cause = "archive_strays"       // 93: the archive has objects that no topic needs
+	CauseQueueStopped       Cause = "queue_stopped"        // 94: a queue or share group takes no new records
+	CauseQueueDeadRecords   Cause = "queue_dead_records"   // 95: a queue or share group has dead or lost records
 
 	// End of what is generated.
 )

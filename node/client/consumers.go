@@ -40,6 +40,7 @@ const (
 	ConsumerRunning = inspection.ConsumerRunning
 	ConsumerFailing = inspection.ConsumerFailing
 	ConsumerLost    = inspection.ConsumerLost
+	ConsumerStopped = inspection.ConsumerStopped
 )
 
 // Consumers lists the consumers of logs with their lags.

@@ -39,6 +39,8 @@ type KafkaGroup struct {
 	Problem string `json:"problem,omitempty"`
 	// Stopped says why the group waits for a reset after a restore.
 	Stopped string `json:"stopped,omitempty"`
+	// Queue is nil unless it is a share group, whose Lag counts the unfinished records.
+	Queue *QueueFigures `json:"queue,omitempty"`
 
 	Members    []KafkaMember         `json:"members,omitempty"`
 	Partitions []KafkaGroupPartition `json:"partitions,omitempty"`
@@ -83,6 +85,8 @@ type KafkaGroupPartition struct {
 	Committed time.Time `json:"committed,omitzero"`
 	// Member is the id of the member that the partition is assigned to. It is empty unless the group is stable.
 	Member string `json:"member,omitempty"`
+	// Queue is nil unless the group is a share group. Offset is then that of the first unfinished record.
+	Queue *QueueFigures `json:"queue,omitempty"`
 }
 
 // ResetKafkaGroup says where to move the offsets of a consumer group.

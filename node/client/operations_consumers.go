@@ -99,3 +99,58 @@ func (operations) DeleteKafkaGroup() (op operation.Of[none, none]) {
 	})
 	return op
 }
+
+var deadFromParam = parameter{Name: "from", Description: "The field next of the page before."}
+
+func (operations) ListQueueDead() (op operation.Of[none, *DeadRecords]) {
+	op.Spec = declare(spec{
+		Route:       "GET /v1/consumers/{consumer}/dead",
+		Needs:       operation.ReadOnly,
+		Summary:     "List the dead records of a queue.",
+		Description: "The texts of errors need the permission to read the states of the queue's kind.",
+		Parameters:  []parameter{consumerParam, deadFromParam},
+		Answer:      "Up to 1,000 places of records. The records themselves are in their log.",
+		Errors:      []int{404},
+	})
+	return op
+}
+
+func (operations) DecideQueueDead() (op operation.Of[*DecideDead, *DeadDecided]) {
+	op.Spec = declare(spec{
+		Route:      "POST /v1/consumers/{consumer}/dead",
+		Needs:      operation.Admin,
+		Destroys:   true,
+		Summary:    "Retry or drop dead records of a queue.",
+		Parameters: []parameter{consumerParam},
+		Answer:     "How many records have left the list.",
+		Errors:     []int{404, 413, 415, 504},
+	})
+	return op
+}
+
+func (operations) ListShareGroupDead() (op operation.Of[none, *DeadRecords]) {
+	op.Spec = declare(spec{
+		Route:      "GET /v1/kafka-groups/{group}/dead",
+		Needs:      operation.ReadOnly,
+		Teams:      true,
+		Summary:    "List the dead records of a share group.",
+		Parameters: []parameter{kafkaGroupParam, deadFromParam},
+		Answer:     "Up to 1,000 places of records. The records themselves are in their logs.",
+		Errors:     []int{404},
+	})
+	return op
+}
+
+func (operations) DecideShareGroupDead() (op operation.Of[*DecideDead, *DeadDecided]) {
+	op.Spec = declare(spec{
+		Route:       "POST /v1/kafka-groups/{group}/dead",
+		Needs:       operation.Admin,
+		Destroys:    true,
+		Summary:     "Retry or drop dead records of a share group.",
+		Description: "It also works while the group has members.",
+		Parameters:  []parameter{kafkaGroupParam},
+		Answer:      "How many records have left the list.",
+		Errors:      []int{404, 413, 415, 504},
+	})
+	return op
+}

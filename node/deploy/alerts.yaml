@@ -715,6 +715,24 @@ groups:
           description: The destination isn't the archive's, has a rule that would expire it, or refuses requests.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenarchivefailing
 
+      - alert: RivvenQueueStopped
+        expr: max by (job) (rivven_health_findings{cause="queue_stopped"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A queue or share group takes no new records
+          description: The later records of the partition wait, and the retention may remove them.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenqueuestopped
+
+      - alert: RivvenQueueDeadRecords
+        expr: max by (job) (rivven_health_findings{cause="queue_dead_records"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A queue or share group has dead or lost records
+          description: No worker has accepted these records, and none gets them until you retry them.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenqueuedeadrecords
+
       # End of what is generated.
 
       - alert: RivvenPartitionsStuck

@@ -48,6 +48,7 @@ var standalonePages = []string{
 	"cluster/locks.md",
 	"cluster/logs.md",
 	"cluster/per-partition.md",
+	"cluster/queues.md",
 	"cluster/raft.md",
 	"cluster/transactions.md",
 	"examples.md",

@@ -28,7 +28,7 @@ func TestLifecycle(t *testing.T) { // not parallel: its five nodes and their loa
 	for _, m := range l.members {
 		m.peers = []string{l.members[0].address()}
 		// The metadata has to keep its quorum when two disks are lost.
-		m.environment = []string{"RIVVEN_RAFT_TARGET_VOTERS=5", "APP_CONSUMER=1", "APP_KAFKA_GROUPS=1", "APP_COMPACTED=1", "APP_TRANSACTIONS=1"}
+		m.environment = []string{"RIVVEN_RAFT_TARGET_VOTERS=5", "APP_CONSUMER=1", "APP_KAFKA_GROUPS=1", "APP_COMPACTED=1", "APP_TRANSACTIONS=1", "APP_QUEUE=1"}
 	}
 	for _, step := range []struct {
 		name string

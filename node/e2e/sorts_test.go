@@ -75,6 +75,7 @@ var stateSorts = []stateSort{
 	{name: "kafka-offset", level: 10, items: 2, write: writeKafkaOffset, check: checkKafkaOffset},
 	{name: "compacted", level: 11, items: 1, write: writeCompacted, check: checkCompacted, resize: resizeCompacted},
 	{name: "log-transaction", level: 12, items: 1, write: writeLogTransactions, check: checkLogTransactions, resize: resizeLogTransactions},
+	{name: "queue", level: 14, items: 1, write: writeQueued, check: checkQueued, resize: resizeQueued},
 }
 
 // batch is a set of items of all sorts that a feature level has.

@@ -43,7 +43,7 @@ func (m *member) wipeExceptEvents() {
 			m.c.t.Fatal(err)
 		}
 	}
-	folders := []string{"events", "consumed", "compacted", "transacted"}
+	folders := []string{"events", "consumed", "compacted", "transacted", "queued"}
 	for _, name := range folders {
 		move(filepath.Join(m.dataDir(), name), m.dataDir()+"-"+name)
 	}

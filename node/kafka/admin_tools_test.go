@@ -29,6 +29,7 @@ var toolClasses = map[string]string{
 	"topics":          "org.apache.kafka.tools.TopicCommand",
 	"configs":         "org.apache.kafka.tools.ConfigCommand",
 	"consumer-groups": "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
+	"share-groups":    "org.apache.kafka.tools.consumer.group.ShareGroupCommand",
 	"groups":          "org.apache.kafka.tools.GroupsCommand",
 	"get-offsets":     "org.apache.kafka.tools.GetOffsetShell",
 	"delete-records":  "org.apache.kafka.tools.DeleteRecordsCommand",
@@ -186,10 +187,32 @@ func (b toolbox) useAll(brokers int) {
 	b.run("consumer-groups --describe --group shipping --members --verbose", "packer 3 1 orders:0,1,2 1 orders:0,1,2")
 	reader.Close()
 
+	b.useShareGroups()
 	b.useTransactions()
 
 	b.run("topics --delete --topic orders", "^exit 0")
 	b.run("topics --list", "^ready exit 0")
+}
+
+// useShareGroups expects the records 2 to 4 in partition 1 of orders.
+func (b toolbox) useShareGroups() {
+	b.run("configs --group packing --alter --add-config share.delivery.count.limit=3", "Completed")
+	b.run("configs --group packing --describe", "share.delivery.count.limit=3")
+	b.run("configs --group packing --alter --add-config share.delivery.count.limit=1", "from 2 to 25.* exit 1")
+	worker := b.client(kgo.ShareGroup("packing"), kgo.ConsumeTopics("orders"), kgo.ClientID("packer"))
+	worker.MarkAcks(kgo.AckAccept, b.poll(worker, 3)[0])
+	must(b.t, worker.FlushAcks(b.ctx))
+	b.run("groups --list", "packing Share share")
+	b.run("share-groups --list", "^packing exit 0")
+	b.run("share-groups --describe --group packing", "packing orders 1 3 2")
+	b.run("share-groups --describe --group packing --state", "Stable 1")
+	b.run("share-groups --describe --group packing --members --verbose", "packer 3 1 orders:0,1,2")
+	b.run("share-groups --delete --group packing", "(not EMPTY|has members).* exit")
+	worker.Close()
+	b.run("share-groups --reset-offsets --group packing --topic orders --to-latest --execute", "packing orders 1 5")
+	b.run("share-groups --describe --group packing", "packing orders 1 5 0")
+	b.run("share-groups --delete-offsets --group packing --topic orders", "orders Successful")
+	b.run("share-groups --delete --group packing", "was successful")
 }
 
 func (b toolbox) useTransactions() {

@@ -109,7 +109,7 @@ func describeSettingsScript(s *side) {
 		r.Resources[0].ResourceType = kmsg.ConfigResourceTypeBroker
 		s.ask("the broker "+broker, r)
 	}
-	s.ask("a group", edited(settingsRequest("any"), func(r *kmsg.DescribeConfigsRequest) { r.Resources[0].ResourceType = kmsg.ConfigResourceTypeGroupConfig }))
+	s.ask("a group", groupSettingsRequest("any", "share.delivery.count.limit"))
 }
 
 // compareSettingsAt waits for the change that has given segment.ms a value, since Kafka's broker hears of it after the answer.

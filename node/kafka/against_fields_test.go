@@ -27,7 +27,7 @@ type fieldTree struct {
 }
 
 // namingFields tell the elements of an array apart. The first that an element has counts.
-var namingFields = []string{"Topic", "Partition", "Group", "MemberID", "ResourceName", "Name", "Key", "ApiKey", "TransactionalID"}
+var namingFields = []string{"Topic", "Partition", "Group", "GroupID", "MemberID", "ResourceName", "Name", "Key", "ApiKey", "TransactionalID"}
 
 var (
 	runPrefix = regexp.MustCompile(`^run\d{6}-`)
@@ -71,6 +71,9 @@ func (r fieldReader) readStruct(v reflect.Value) fieldTree {
 		switch f := v.Type().Field(i); {
 		case f.Name == "RecordBatches" && !v.Field(i).IsNil():
 			tree.parts[".Records"] = r.readArray(reflect.ValueOf(r.recordsOf(v.Interface().(kmsg.FetchResponseTopicPartition))))
+		case f.Name == "AcquiredRecords": // the next case has them
+		case f.Name == "Records":
+			tree.parts[".Records"] = r.readArray(reflect.ValueOf(acquiredIn(v.Interface().(kmsg.ShareFetchResponseTopicPartition))))
 		case f.IsExported():
 			tree.parts["."+f.Name] = r.read(f.Name, v.Field(i))
 		}
@@ -149,7 +152,7 @@ func (s *side) textOf(name string, value any) string {
 	switch v := value.(type) {
 	case string:
 		switch {
-		case name == "ErrorMessage" && v != "":
+		case strings.HasSuffix(name, "ErrorMessage") && v != "":
 			return "text"
 		case name == "ClusterID" && v != "":
 			return s.number("cluster", v)
@@ -168,14 +171,14 @@ func (s *side) textOf(name string, value any) string {
 		}
 		return s.number("topic", string(v[:]))
 	case int16:
-		if name == "ErrorCode" && v != 0 {
+		if strings.HasSuffix(name, "ErrorCode") && v != 0 {
 			return kerr.TypedErrorForCode(v).Message
 		}
 	case int32:
 		switch {
 		case name == "Port" && strings.HasSuffix(s.address, fmt.Sprint(":", v)):
 			return "own"
-		case (name == "MemberEpoch" || name == "Epoch" || name == "AssignmentEpoch") && v > 0: // of the consumer protocol
+		case (name == "MemberEpoch" || name == "Epoch" || name == "GroupEpoch" || name == "AssignmentEpoch") && v > 0: // of the newer protocols
 			return "positive"
 		case name == "SessionID" && v != 0:
 			return s.number("session", fmt.Sprint(v))

@@ -26,11 +26,11 @@ var intended = []intention{
 		reason: "Our epochs have 64 bits. With -1, clients leave out their checks for truncation.",
 	},
 	{
-		field: "Metadata.Topics[__consumer_offsets]|Metadata.Topics[__transaction_state]", we: "absent",
+		field: "Metadata.Topics[__consumer_offsets]|Metadata.Topics[__share_group_state]|Metadata.Topics[__transaction_state]", we: "absent",
 		reason: "Groups and the ledger of transactions are durable actors.",
 	},
 	{
-		field: "*.ErrorMessage", kafka: "null", we: "text",
+		field: "*.ErrorMessage|*.AcknowledgeErrorMessage", kafka: "null", we: "text",
 		reason: "We explain more of our refusals.",
 	},
 	{
@@ -148,6 +148,61 @@ var intended = []intention{
 		reason: "A pattern is matched against all topics, so its cost has a limit.",
 	},
 
+	// Share groups.
+	{
+		field: "Share*.CurrentLeader.LeaderID", kafka: "0", we: "-1",
+		reason: "Neither names a leader, but 0 is the id of our broker behind a load balancer.",
+	},
+	{
+		field: "ShareGroupHeartbeat.Assignment*|ShareGroupHeartbeat.HeartbeatIntervalMillis", we: "present|1000",
+		reason: "We send the whole assignment each time, and a member that waits for a topic asks sooner.",
+	},
+	{
+		step: "share-members: an unknown group", kafka: "GROUP_ID_NOT_FOUND", we: "UNKNOWN_MEMBER_ID",
+		reason: "A restore could cause it. After our code, the member joins again.",
+	},
+	{
+		step: "share-acks: below the start", kafka: "0", we: "INVALID_RECORD_STATE",
+		reason: "The member doesn't hold the record. Kafka says so only until all earlier records are finished too.",
+	},
+	{
+		step: "share-limits: a part of a batch", field: "ShareFetch", we: "5 *",
+		reason: "We keep to max_records in both modes, where Kafka by default hands out whole batches.",
+	},
+	{
+		step: "share-topics: fetching from a deleted topic", kafka: "UNKNOWN_TOPIC_OR_PARTITION", we: "UNKNOWN_TOPIC_ID",
+		reason: "The request names the topic by its id, and Kafka itself answers so to an acknowledgement.",
+	},
+	{
+		step: "share-limits: behind a slow record", field: "ShareFetch", kafka: "0 []",
+		reason: "Our limit counts the open records, and not their distance, so a slow job holds up no others.",
+	},
+	{
+		step:   "share-acks: a*|share-sessions: all are accepted|share-offsets: at the end|share-offsets: all topics|share-dead-letters: at the end",
+		field:  "DescribeShareGroupOffsets.*.StartOffset",
+		reason: "Kafka stores the offset from before an acknowledgement, so it trails. The lags are the same.",
+	},
+	{
+		step: "share-offsets: moving beyond the end", kafka: "0", we: "OFFSET_OUT_OF_RANGE",
+		reason: "The group would skip the records that are yet to come.",
+	},
+	{
+		step: "share-dead-letters: *, its message", we: "rejected|attempts",
+		reason: `We give the reason that "consumers dead" shows.`,
+	},
+	{
+		step: "share-settings: the defaults", field: "*[share.auto.offset.reset].Value|*[share.isolation.level].Value|*[errors.deadletterqueue.copy.*].Value",
+		reason: "By default we skip no record, deliver no aborted one, and keep the content of a dead one.",
+	},
+	{
+		step: "share-settings: the defaults", field: "*[share.release.backoff.ms]|*[share.assignment.interval.ms].*",
+		reason: "Kafka 4.4 has no backoff after a release, and the test's broker has another interval.",
+	},
+	{
+		step: "share-settings: the defaults|share-settings: consumer.*", field: "*[consumer.*]|*[streams.*]|*.ErrorCode", we: "absent|INVALID_CONFIG",
+		reason: "Only share groups have settings.",
+	},
+
 	// Transactions.
 	{
 		step: "isolation: woken|isolation: ended by *", field: "*.HighWatermark|*.LastStableOffset|ListOffsets.*.Offset", kafka: "3", we: "2",
@@ -240,8 +295,8 @@ var intended = []intention{
 		reason: "The cluster places replicas itself. The request is offered only so that Terraform doesn't replace the topic.",
 	},
 	{
-		step: "alter-settings: a broker|describe-settings: the broker 1|describe-settings: a group", field: "*.ErrorCode|*.ReadOnly", we: "INVALID_REQUEST|true",
-		reason: "A broker's settings come from its node's configuration, and groups have no settings.",
+		step: "alter-settings: a broker|describe-settings: the broker 1", field: "*.ErrorCode|*.ReadOnly", we: "INVALID_REQUEST|true",
+		reason: "A broker's settings come from its node's configuration.",
 	},
 	{
 		field: "DescribeConfigs.*.Documentation|DescribeConfigs.*.ErrorMessage", kafka: `"*"`, we: `"It *"|text`,

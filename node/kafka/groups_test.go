@@ -371,8 +371,9 @@ func TestRolesNameBothGroupsAndTopics(t *testing.T) {
 	for _, code := range []int16{watcher.commit(other, "orders", 1, ""), watcher.deleteOffset(other, "orders"), watcher.deleteGroup(other)} {
 		wantCode(t, "a watcher's change", code, kerr.GroupAuthorizationFailed)
 	}
-	const read, remove, describe = 1 << kmsg.ACLOperationRead, 1 << kmsg.ACLOperationDelete, 1 << kmsg.ACLOperationDescribe
-	for asker, want := range map[wire]int32{watcher: describe, w: read | remove | describe} {
+	const use = 1<<kmsg.ACLOperationRead | 1<<kmsg.ACLOperationDelete | 1<<kmsg.ACLOperationAlterConfigs
+	const describe = 1<<kmsg.ACLOperationDescribe | 1<<kmsg.ACLOperationDescribeConfigs
+	for asker, want := range map[wire]int32{watcher: describe, w: use | describe} {
 		answer := asker.ask(&kmsg.DescribeGroupsRequest{Version: 6, Groups: []string{"billing-1"}, IncludeAuthorizedOperations: true})
 		if got := answer.(*kmsg.DescribeGroupsResponse).Groups[0].AuthorizedOperations; got != want {
 			t.Errorf("the operations are %b, want %b", got, want)

@@ -190,6 +190,41 @@ func groupRoleRows(admin wire) []roleRow {
 	}
 }
 
+func shareRoleRows(c *cluster, admin wire) []roleRow {
+	const group = "billing-share"
+	refused := kerr.GroupAuthorizationFailed
+	session := shareSession{group: group, member: "m", topicID: c.idOf("orders")}
+	beat := &kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: group, MemberID: "m", MemberEpoch: 1}
+	forget := &kmsg.DeleteShareGroupOffsetsRequest{GroupID: group, Topics: []kmsg.DeleteShareGroupOffsetsRequestTopic{{Topic: "orders"}}}
+	move := codeFor(shareMoveOf(group, "orders", 0, 0))
+	c.until("share groups are served", func() bool { return move(admin) == 0 })
+	// These need the group and something else, so the code depends on which right is missing.
+	withBoth := func(request kmsg.Request) func(wire) int16 {
+		return func(w wire) int16 {
+			code := codeFor(request)(w)
+			return hiddenUnless(code != refused.Code && code != kerr.TopicAuthorizationFailed.Code)
+		}
+	}
+	other := shareSession{group: group, member: "m", topicID: c.idOf("ready")}
+	return []roleRow{
+		{"a share group's heartbeat", groupUsers, kerr.UnknownMemberID, refused, codeFor(beat)},
+		{"describe a share group", groupViewers, nil, refused, codeFor(&kmsg.ShareGroupDescribeRequest{Version: 1, GroupIDs: []string{group}})},
+		{"a share fetch", groupUsers, nil, refused, codeFor(session.fetch(0))},
+		{"a share fetch from another topic", "admin", nil, hidden, withBoth(other.fetch(0))},
+		{"move in another topic", "admin", nil, hidden, withBoth(shareMoveOf(group, "ready", 0, 0))},
+		{"acknowledge", groupUsers, kerr.ShareSessionNotFound, refused, codeFor(closing(session.acknowledge()))},
+		{"describe share offsets", groupViewers, nil, refused, codeFor(shareOffsetsOf(group, "orders", 0))},
+		{"move share offsets", groupUsers, nil, refused, move},
+		{"delete share offsets", groupUsers, nil, refused, func(w wire) int16 {
+			move(admin)
+			return codeFor(forget)(w)
+		}},
+		{"a group's settings", groupViewers, nil, refused, codeFor(groupSettingsRequest(group))},
+		{"change a group", groupUsers, nil, refused, codeFor(groupAlteration(group, "share.delivery.count.limit=3"))},
+		{"name a topic for dead letters", "admin", nil, hidden, withBoth(groupAlteration(group, "errors.deadletterqueue.topic.name=ready"))},
+	}
+}
+
 func transactionRoleRows(admin wire) []roleRow {
 	refused, unknown := kerr.TransactionalIDAuthorizationFailed, kerr.InvalidProducerIDMapping
 	p := txnProducer{id: "billing-unknown", producer: 7}
@@ -255,7 +290,8 @@ func TestAllRolesAgainstAllRequests(t *testing.T) {
 	c.until("transactions are served", func() bool { return codeFor(initOf("billing", 1000))(admin) == 0 })
 
 	sent := map[int16]bool{}
-	for _, row := range slices.Concat(clusterRoleRows(), topicRoleRows(c, admin), groupRoleRows(admin), transactionRoleRows(admin)) {
+	rows := slices.Concat(clusterRoleRows(), topicRoleRows(c, admin), groupRoleRows(admin), shareRoleRows(c, admin), transactionRoleRows(admin))
+	for _, row := range rows {
 		for name := range allRoles {
 			want := row.refused
 			if slices.Contains(strings.Fields(row.allowed), name) {

@@ -283,6 +283,25 @@ func TestShareOfWaitingPartitions(t *testing.T) {
 	c.awaitFinding(client.CauseKafkaNodeLimit, "12803 partitions at whose ends they wait")
 }
 
+// Each share group has its own reads of a partition.
+func TestShareOfPartitionsThatShareGroupsRead(t *testing.T) {
+	const partitions, groups = 200, 64
+	c := startFlooded(t, 1, nil)
+	c.dialAs(0, "shop").expect("create", creationRequest("shop-wide", partitions, 1), nil)
+	read := func(team, topic string, number int, partitions int32) int16 {
+		w, s := c.dialAs(0, team), shareSession{group: fmt.Sprint(team, "-share-", number), member: "m", topicID: c.idOf(topic), partitions: partitions}
+		c.until("the group exists", func() bool { return codeFor(groupAlteration(s.group, "share.delivery.count.limit=3"))(w) == 0 })
+		return codeFor(s.fetch(0))(w)
+	}
+	for i := range groups {
+		wantCode(t, "within the limit", read("shop", "shop-wide", i, partitions), nil)
+	}
+	wantCode(t, "beyond the limit", read("shop", "shop-wide", groups, 1), kerr.ShareSessionLimitReached)
+	wantCode(t, "create", c.dialAs(0, "billing").createTopic("billing-jobs", 1), nil)
+	wantCode(t, "another team", read("billing", "billing-jobs", 0, 1), nil)
+	c.awaitFinding(client.CauseKafkaNodeLimit, "partitions that share groups read")
+}
+
 func TestShareOfMemoryAndQueues(t *testing.T) {
 	const connections = 2000
 	record := strings.Repeat("x", floodBytes)

@@ -718,4 +718,22 @@ var (
 		Detail:  "They are kept.",
 		Link:    "reference/archive-rules.md#what-is-deleted",
 	})
+	QueueStopped = declare(Type{
+		Cause: "queue_stopped", ExitCode: 94, Impact: Advisory,
+		Summary: "a queue or share group takes no new records",
+		Link:    "cluster/queues.md#when-a-queue-stops",
+		Alert: &Alert{
+			Name: "RivvenQueueStopped", For: 5 * time.Minute,
+			Description: "The later records of the partition wait, and the retention may remove them.",
+		},
+	})
+	QueueDeadRecords = declare(Type{
+		Cause: "queue_dead_records", ExitCode: 95, Impact: Advisory,
+		Summary: "a queue or share group has dead or lost records",
+		Link:    "cluster/queues.md#dead-records",
+		Alert: &Alert{
+			Name: "RivvenQueueDeadRecords", For: 5 * time.Minute,
+			Description: "No worker has accepted these records, and none gets them until you retry them.",
+		},
+	})
 )

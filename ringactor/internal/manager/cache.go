@@ -62,7 +62,7 @@ func (c *metadataCache) onState(ctx actor.Context, index uint64, view any) {
 	if !c.loaded {
 		ctx.ActorSystem().EventStream.Publish(nodeview.Loaded{})
 	}
-	changed := !c.loaded || !state.SameTable(c.state)
+	changed := !c.loaded || !state.SameTable(c.state) || usesShares(state) != usesShares(c.state)
 	c.state, c.index, c.loaded, c.loading = state, index, true, index < c.minIndex
 	c.m.view.publish(changed)
 	c.m.clients.answerConfirmations(ctx)

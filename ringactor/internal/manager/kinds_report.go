@@ -90,7 +90,7 @@ func announcesKinds(tag string) bool { return tag == TagManyKinds || strings.Has
 // isKnown reports whether this generation of the node is registered with its kinds, and they all exist.
 func (r *kindReporter) isKnown(self *membership.Member, state metadata.State) bool {
 	registered := state.Node(self.GetNodeId())
-	return registered.GetGeneration() == self.GetGeneration() && slices.Equal(registered.GetKinds(), runnable(state, r.m.withLedger(self, r.served()))) &&
+	return registered.GetGeneration() == self.GetGeneration() && slices.Equal(registered.GetKinds(), runnable(state, r.m.withUnannounced(self, r.served()))) &&
 		!slices.ContainsFunc(r.kinds, func(k *metadata.Kind) bool { return state.Kind(k.Name) == nil })
 }
 
@@ -140,10 +140,10 @@ func (m *manager) onKinds(ctx actor.Context, from uint64, report *ReportKinds) {
 // kindsOf returns the kinds that a member runs, in the order of their names, and false if its report is missing.
 func (n *nodeMonitor) kindsOf(member *membership.Member) ([]*metadata.Kind, bool) {
 	if member.GetTags()[TagManyKinds] == "" {
-		return n.m.withLedger(member, announcedKinds(member)), true
+		return n.m.withUnannounced(member, announcedKinds(member)), true
 	}
 	if report := n.reports[member.GetNodeId()]; report != nil && report.Generation == member.GetGeneration() {
-		return n.m.withLedger(member, report.Kinds), true
+		return n.m.withUnannounced(member, report.Kinds), true
 	}
 	return nil, false
 }

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/hex"
-	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -16,13 +14,12 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/internal/messages/nodeview"
-	"github.com/hupe1980/rivven-cluster/internal/testhooks/boundary"
-	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/topicview"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/consumer/internal/cursorpb"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/consumer/internal/logcalls"
 )
 
 const (
@@ -38,12 +35,11 @@ const (
 // Whatever blocks runs as a task, which returns a continuation. Only continuations touch the agent and its workers.
 type agent struct {
 	*config
-	ctx    actor.Context
-	system *actor.ActorSystem
-	env    actors.Env
-	log    *zap.Logger
-	logs   *topiclog.Client
-	view   *topicview.View
+	runner
+	env  actors.Env
+	log  *zap.Logger
+	logs *topiclog.Client
+	view *topicview.View
 
 	subscription *cursorpb.Subscription
 	state        metadata.State
@@ -57,43 +53,8 @@ type agent struct {
 
 	following, watching, checking task
 	commitRound, restoring        task
-	stopped                       bool
 	health                        health
 }
-
-// task runs one blocking call at a time outside the actor. The result of a call that was stopped is discarded.
-type task struct {
-	cancel func() // nil while nothing runs
-	number uint64
-}
-
-func (t *task) runs() bool { return t.cancel != nil }
-
-// interrupt ends the context of the call, whose result still counts.
-func (t *task) interrupt() {
-	if t.runs() {
-		t.cancel()
-	}
-}
-
-// stop ends the context of the call, and discards its result.
-func (t *task) stop() {
-	t.interrupt()
-	t.cancel = nil
-	t.number++
-}
-
-// continuation names its agent, because a restarted agent has the same address.
-type continuation struct {
-	of  *agent
-	run func()
-}
-
-// IgnoreDeadLetterLogging keeps the tasks of a stopped node out of protoactor's log.
-func (*continuation) IgnoreDeadLetterLogging() {}
-
-// System makes the agent a ringactor.Node.
-func (a *agent) System() *actor.ActorSystem { return a.system }
 
 // Receive handles one message.
 func (a *agent) Receive(ctx actor.Context) {
@@ -102,13 +63,12 @@ func (a *agent) Receive(ctx actor.Context) {
 	case *actor.Started:
 		a.system, a.env, a.view = ctx.ActorSystem(), actors.EnvOf(ctx), topicview.Of(ctx.ActorSystem())
 		a.log = actors.Of(ctx).Log().With(zap.String("consumer", a.name), zap.String("topic", a.topic))
+		a.caller = "consumer " + a.name
 		a.workers = map[uint32]*worker{}
 		a.health = newHealth(actors.Of(ctx).Metrics(), a.name)
 		a.subscribe()
 	case *continuation:
-		if m.of == a && !a.stopped {
-			m.run()
-		}
+		a.resume(m)
 	case *router.Drain:
 		a.drain()
 	case *actor.Stopping, *actor.Restarting:
@@ -124,41 +84,6 @@ func (a *agent) Receive(ctx actor.Context) {
 	}
 }
 
-// run replaces a task's call. A timeout of 0 means none.
-func (a *agent) run(t *task, timeout time.Duration, call func(context.Context) (then func())) {
-	t.stop()
-	self, number := a.ctx.Self(), t.number
-	t.cancel = actors.Go(a.ctx, timeout, func(ctx context.Context) {
-		then := call(boundary.WithCaller(ctx, "consumer "+a.name))
-		a.system.Root.Send(self, &continuation{a, func() {
-			if t.number == number {
-				t.cancel = nil
-				then()
-			}
-		}})
-	})
-}
-
-// after replaces a task's call with a pause.
-func (a *agent) after(t *task, pause time.Duration, then func()) {
-	a.run(t, 0, func(ctx context.Context) func() {
-		_ = live.Sleep(ctx, a.system, pause) // it fails only if the task was stopped
-		return then
-	})
-}
-
-// refresh brings the node's view of a topic up to date.
-func refresh(ctx context.Context, system *actor.ActorSystem, name string) error {
-	res, err := live.AskWithin(ctx, system, system.NewLocalPID(actors.NameRing), &topicview.Refresh{Topic: name}, 10*time.Second)
-	if answer, ok := res.(*topicview.Refreshed); ok {
-		err = answer.Err
-	}
-	if err == nil || errors.Is(err, ringactor.ErrNotFound) {
-		return nil
-	}
-	return fmt.Errorf("%w: the metadata can't be read: %s", ringactor.ErrUnavailable, err.Error())
-}
-
 // subscribe stores which partitions are older than the consumer, unless an earlier agent has done so.
 func (a *agent) subscribe() {
 	again := func() { a.after(&a.following, retryPause, a.subscribe) }
@@ -167,7 +92,7 @@ func (a *agent) subscribe() {
 		return
 	}
 	a.run(&a.following, 0, func(ctx context.Context) func() {
-		if refresh(ctx, a.system, a.topic) != nil {
+		if logcalls.Refresh(ctx, a.system, a.topic) != nil {
 			return again
 		}
 		t, _ := a.view.Partition(a.topic, 0)

@@ -8,6 +8,8 @@
 // The nodes that have the kind share the topic's partitions, each on its leader's node where possible. The cursors are
 // durable actors, so they survive failovers and are in backups. [Describe] shows them, and [Reset] moves them. With
 // [ExactlyOnce], the function can append to other logs exactly once.
+//
+// If the order of the events doesn't matter, a [Queue] shares them among any number of workers.
 package consumer
 
 import (
@@ -69,7 +71,7 @@ func New(name, topic string, handle Func, options ...Option) ringactor.Kind {
 	return c.cursors.With(ringactor.AsConsumer(props, c.check))
 }
 
-// config is a consumer's definition with its options applied.
+// config is the definition of a consumer or a queue, with its options applied.
 type config struct {
 	name, topic string
 	handle      Func
@@ -83,12 +85,15 @@ type config struct {
 	timeout       time.Duration
 	handover      time.Duration
 	commitEvery   time.Duration
+	queue         queueOptions
 }
 
 func (c *config) check() error {
 	switch {
 	case c.handle == nil:
 		return errors.New("the consumer has no function")
+	case c.queue != queueOptions{}:
+		return errors.New("only a queue takes the options Workers, Attempts, Backoff, Lock and DeadLetters")
 	case c.pageBytes < 1 || c.pageBytes > storage.MaxBytes:
 		return fmt.Errorf("the consumer's pages have %d bytes, want 1 to %d", c.pageBytes, storage.MaxBytes)
 	case c.commitEvery < 0:
@@ -140,5 +145,5 @@ func Handover(d time.Duration) Option { return Option{func(c *config) { c.handov
 // stops store the cursor at once. The default of 0 stores it after each call.
 func CommitEvery(d time.Duration) Option { return Option{func(c *config) { c.commitEvery = d }} }
 
-// Timeout sets after how long the context of one call ends. The default is a minute.
+// Timeout sets after how long the context of one call ends. The default is a minute, or an hour in a queue.
 func Timeout(d time.Duration) Option { return Option{func(c *config) { c.timeout = d }} }

@@ -72,6 +72,23 @@ func TestNodesRefuseInvalidConsumers(t *testing.T) {
 	}
 }
 
+func TestNodesRefuseInvalidQueues(t *testing.T) {
+	work := func(context.Context, ringactor.Node, Job) error { return nil }
+	with := func(option Option) ringactor.Kind { return Queue("a", "jobs", work, option) }
+	for want, k := range map[string]ringactor.Kind{
+		"no name": Queue("", "jobs", work), "topic": Queue("a", "jo/bs", work), "no function": Queue("a", "jobs", nil),
+		"0 workers": with(Workers(0)), "0 attempts": with(Attempts(0)), "backoff": with(Backoff(-1)), "lock": with(Lock(1)),
+		"timeout": with(Timeout(0)), "its own topic": with(DeadLetters("jobs")), "ExactlyOnce": with(ExactlyOnce()),
+		"Workers": New("a", "jobs", func(context.Context, ringactor.Node, topiclog.Page) error { return nil }, Workers(2)),
+	} {
+		cfg := ringactor.Config{NodeID: 1, Kinds: []ringactor.Kind{k}}
+		cfg.EnsureDefaults()
+		if err := cfg.Validate(); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want an error with %q", err, want)
+		}
+	}
+}
+
 func TestActivityReachesItsHarness(t *testing.T) {
 	var got ringactor.Node
 	k, look := ringactor.Define[int]("looker"), ringactor.DefineActivity[int, int]("Look")

@@ -31,3 +31,18 @@ func ExampleNew() {
 	fmt.Println(billing.Name) // give the kind to node.WithKinds
 	// Output: rivven-consumer-billing
 }
+
+// Four workers on each node share the topic. Package topiclog has an example with a running cluster.
+func ExampleQueue() {
+	bill := func(_ context.Context, _ ringactor.Node, job consumer.Job) error {
+		cents, err := strconv.Atoi(string(job.Data))
+		if err != nil {
+			return consumer.Reject(err) // another attempt wouldn't help
+		}
+		fmt.Println("billed", cents)
+		return nil
+	}
+	billing := consumer.Queue("billing", "orders", bill, consumer.Workers(4))
+	fmt.Println(billing.Name) // give the kind to node.WithKinds
+	// Output: rivven-queue-billing
+}

@@ -122,7 +122,7 @@ func (a *agent) noteTopic(exists bool) {
 func (a *agent) reviewSoon() {
 	if !a.health.isReviewDue && !a.stopped {
 		a.health.isReviewDue = true
-		a.env.After(reviewInterval, a.ctx.Self(), &continuation{a, a.review})
+		a.env.After(reviewInterval, a.ctx.Self(), &continuation{&a.runner, a.review})
 	}
 }
 

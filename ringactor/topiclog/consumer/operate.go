@@ -1,7 +1,6 @@
 package consumer
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,22 +8,16 @@ import (
 	"strings"
 	"time"
 
-	"github.com/asynkron/protoactor-go/actor"
-
-	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/inspection"
-	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/internal/destructive"
-	"github.com/hupe1980/rivven-cluster/internal/testhooks/boundary"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/topicview"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/consumer/internal/cursorpb"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/consumer/internal/logcalls"
 )
 
 const (
-	// maxCalls limits the partitions that one Describe or Reset asks at the same time.
-	maxCalls = 256
 	// boundsTimeout is how long Describe waits for a log, and resetTimeout how long Reset waits for a log or a cursor.
 	boundsTimeout, resetTimeout = 2 * time.Second, 10 * time.Second
 )
@@ -32,13 +25,22 @@ const (
 // Target says where [Reset] moves the cursors. It has the same fields as [inspection.ResetConsumer].
 type Target = inspection.ResetConsumer
 
-// Names lists the consumers in a node's copy of the metadata, in ascending order.
+// Names lists the consumers and the queues in a node's copy of the metadata, in ascending order. If both have the same
+// name, the queue is listed and found as NAME.queue.
 func Names(n ringactor.Node) (names []string) {
-	for k := range topicview.Of(n.System()).Table().State.Kinds() {
+	state := topicview.Of(n.System()).Table().State
+	for k := range state.Kinds() {
 		if name, ok := strings.CutPrefix(k.Name, KindPrefix); ok {
 			names = append(names, name)
 		}
+		if name, ok := strings.CutPrefix(k.Name, QueuePrefix); ok {
+			if state.Kind(KindPrefix+name) != nil {
+				name += queueSuffix
+			}
+			names = append(names, name)
+		}
 	}
+	slices.Sort(names)
 	return names
 }
 
@@ -68,7 +70,7 @@ func load(ctx context.Context, n ringactor.Node, name string) (*stored, error) {
 		s.problem = "it hasn't started yet"
 		return s, nil
 	}
-	err = refresh(ctx, n.System(), s.topic)
+	err = logcalls.Refresh(ctx, n.System(), s.topic)
 	switch t, _ := topicview.Of(n.System()).Partition(s.topic, 0); {
 	case t == nil:
 		s.problem = "its topic doesn't exist"
@@ -87,8 +89,12 @@ func cursorIn(r *cursorpb.Record) topiclog.Cursor {
 }
 
 // Describe returns the cursor, lag, node and last error of each partition. It works on any node, and asks each log for its end.
+// For a queue it adds the locked and the dead records.
 // Errors: [ringactor.ErrNotFound] if the cluster has no such consumer, and those of [ringactor.Scan].
 func Describe(ctx context.Context, n ringactor.Node, name string) (*inspection.Consumer, error) {
+	if isQueue(n, name) {
+		return describeQueue(ctx, n, name)
+	}
 	s, err := load(ctx, n, name)
 	if err != nil {
 		return nil, err
@@ -96,7 +102,7 @@ func Describe(ctx context.Context, n ringactor.Node, name string) (*inspection.C
 	view, logs := topicview.Of(n.System()), topiclog.NewClient(n)
 	nodes := hostsOf(view.Table().State, s.cursors.Name)
 	out := &inspection.Consumer{Name: name, Kind: s.cursors.Name, Topic: s.topic, Problem: s.problem, Partitions: make([]inspection.ConsumerPartition, s.partitions)}
-	err = forEach(ctx, n, len(out.Partitions), boundsTimeout, func(ctx context.Context, i int) error {
+	err = logcalls.ForEach(ctx, n, len(out.Partitions), boundsTimeout, func(ctx context.Context, i int) error {
 		number := uint32(i)
 		r := s.records[keyOf(s.topic, number)]
 		_, p := view.Partition(s.topic, number)
@@ -145,13 +151,14 @@ func describePartition(number uint32, host uint64, r *cursorpb.Record) inspectio
 
 // Reset moves a consumer's cursors, also while it runs. The consumer may handle two more pages from the old place before it
 // notices, or go on until its next commit with [CommitEvery], but that can't move the cursor. An idle partition notices within 15 seconds.
+// A queue forgets its open records, and the dead ones from the new place on.
 //
 // After [ringactor.ErrUnknownOutcome] some of the cursors may have moved. After any other error none has.
 func Reset(ctx context.Context, n ringactor.Node, name string, to Target) (*inspection.ConsumerReset, error) {
 	if given := slices.DeleteFunc([]bool{to.Start, to.End, to.Time != nil, to.Offset != nil}, func(set bool) bool { return !set }); len(given) != 1 {
 		return nil, fmt.Errorf("%w: want exactly one of start, end, time and offset", ringactor.ErrInvalid)
 	}
-	s, err := load(ctx, n, name)
+	s, err := loadForReset(ctx, n, name)
 	if err != nil {
 		return nil, err
 	}
@@ -160,9 +167,9 @@ func Reset(ctx context.Context, n ringactor.Node, name string, to Target) (*insp
 		return nil, err
 	}
 	logs, places, moves := topiclog.NewClient(n), make([]topiclog.Cursor, len(numbers)), make([]inspection.CursorMove, len(numbers))
-	err = forEach(ctx, n, len(numbers), resetTimeout, func(ctx context.Context, i int) (err error) {
-		places[i], err = locate(ctx, logs, s.topic, numbers[i], to)
-		moves[i] = inspection.CursorMove{Partition: numbers[i], From: cursorIn(s.records[keyOf(s.topic, numbers[i])]).Offset, To: places[i].Offset}
+	err = logcalls.ForEach(ctx, n, len(numbers), resetTimeout, func(ctx context.Context, i int) (err error) {
+		places[i], err = logcalls.Locate(ctx, logs, s.topic, numbers[i], to)
+		moves[i] = inspection.CursorMove{Partition: numbers[i], From: s.offsets[numbers[i]], To: places[i].Offset}
 		return err
 	})
 	if err != nil {
@@ -171,11 +178,7 @@ func Reset(ctx context.Context, n ringactor.Node, name string, to Target) (*insp
 	if to.DryRun {
 		return &inspection.ConsumerReset{Moves: moves, DryRun: true}, nil
 	}
-	err = forEach(ctx, n, len(numbers), resetTimeout, func(ctx context.Context, i int) error {
-		before, err := request(ctx, n, s.cursors, keyOf(s.topic, numbers[i]), &cursorpb.Move{Cursor: places[i].String()})
-		moves[i].From = cursorIn(before).Offset
-		return err
-	})
+	err = s.move(ctx, places, moves)
 	if err != nil {
 		err = fmt.Errorf("%w: some cursors may have moved: %s", ringactor.ErrUnknownOutcome, err.Error())
 	}
@@ -186,95 +189,55 @@ func Reset(ctx context.Context, n ringactor.Node, name string, to Target) (*insp
 	return &inspection.ConsumerReset{Moves: moves}, nil
 }
 
-func (s *stored) partitionsFor(to Target) ([]uint32, error) {
+// resetting is what a reset needs of a consumer or a queue.
+type resetting struct {
+	topic, problem string
+	offsets        []uint64 // by partition
+	// move takes the partition of each move to its place, and notes where it really was.
+	move func(ctx context.Context, places []topiclog.Cursor, moves []inspection.CursorMove) error
+}
+
+func loadForReset(ctx context.Context, n ringactor.Node, name string) (*resetting, error) {
+	if isQueue(n, name) {
+		q, err := loadQueue(ctx, n, name)
+		if err != nil {
+			return nil, err
+		}
+		return q.forReset(), nil
+	}
+	s, err := load(ctx, n, name)
+	if err != nil {
+		return nil, err
+	}
+	r := &resetting{topic: s.topic, problem: s.problem}
+	for number := range s.partitions {
+		r.offsets = append(r.offsets, cursorIn(s.records[keyOf(s.topic, number)]).Offset)
+	}
+	r.move = func(ctx context.Context, places []topiclog.Cursor, moves []inspection.CursorMove) error {
+		return logcalls.ForEach(ctx, n, len(moves), resetTimeout, func(ctx context.Context, i int) error {
+			before, err := request(ctx, n, s.cursors, keyOf(s.topic, moves[i].Partition), &cursorpb.Move{Cursor: places[i].String()})
+			moves[i].From = cursorIn(before).Offset
+			return err
+		})
+	}
+	return r, nil
+}
+
+func (s *resetting) partitionsFor(to Target) ([]uint32, error) {
+	partitions := uint32(len(s.offsets))
 	numbers := slices.Compact(slices.Sorted(slices.Values(to.Partitions)))
 	if len(numbers) == 0 {
-		for number := range s.partitions {
+		for number := range partitions {
 			numbers = append(numbers, number)
 		}
 	}
 	switch {
 	case s.problem != "":
 		return nil, fmt.Errorf("%w: the consumer has no cursors: %s", ringactor.ErrNotFound, s.problem)
-	case slices.Max(numbers) >= s.partitions:
+	case slices.Max(numbers) >= partitions:
 		return nil, fmt.Errorf("%w: topic %q has no partition %d", ringactor.ErrNotFound, s.topic, slices.Max(numbers))
 	case to.Offset != nil && len(numbers) > 1:
 		return nil, fmt.Errorf("%w: an offset belongs to one partition, so name that partition", ringactor.ErrInvalid)
 	}
 	return numbers, nil
 }
-
-// locate returns the cursor for a target. The zero target is the start.
-func locate(ctx context.Context, logs *topiclog.Client, topic string, partition uint32, to Target) (topiclog.Cursor, error) {
-	if to.Time != nil {
-		at, err := logs.Seek(ctx, topic, partition, *to.Time)
-		if err != nil {
-			return at, err
-		}
-		return firstReadable(ctx, logs, topic, partition, at), nil
-	}
-	switch start, end, err := logs.Bounds(ctx, topic, partition); {
-	case err != nil || to.End:
-		return end, err
-	case to.Offset == nil:
-		return firstReadable(ctx, logs, topic, partition, start), nil
-	case *to.Offset < start.Offset || *to.Offset > end.Offset:
-		return start, fmt.Errorf("%w: the offset is %d, but %s goes from %d to %d", ringactor.ErrInvalid, *to.Offset, keyOf(topic, partition), start.Offset, end.Offset)
-	default:
-		return topiclog.Cursor{TopicID: end.TopicID, Offset: *to.Offset}, nil
-	}
-}
-
-// firstReadable moves a cursor past the events whose loss was accepted. It leaves other errors to the worker, which reports them.
-func firstReadable(ctx context.Context, logs *topiclog.Client, topic string, partition uint32, at topiclog.Cursor) topiclog.Cursor {
-	for {
-		_, err := logs.Fetch(ctx, topic, partition, at, 1, 0)
-		lost, ok := errors.AsType[*topiclog.LostError](err)
-		if !ok {
-			return at
-		}
-		at = lost.Next
-	}
-}
-
-// forEach makes count calls concurrently, each with a timeout, and starts no more after the first error. An actor starts them,
-// so that the test kit can schedule them. If ctx ends first, calls may still be running.
-func forEach(ctx context.Context, n ringactor.Node, count int, timeout time.Duration, call func(context.Context, int) error) error {
-	system, caller := n.System(), boundary.CallerOf(ctx)
-	var asker *actor.PID
-	var failure error
-	started, running := 0, 0
-	pid := system.Root.Spawn(actor.PropsFromFunc(func(c actor.Context) {
-		switch m := c.Message().(type) {
-		case beginCalls:
-			asker = c.Sender()
-		case callEnded:
-			running, failure = running-1, cmp.Or(failure, m.err)
-		default:
-			return
-		}
-		for ; started < count && running < maxCalls && failure == nil; started, running = started+1, running+1 {
-			self, i := c.Self(), started
-			actors.Go(c, timeout, func(ctx context.Context) {
-				system.Root.Send(self, callEnded{call(boundary.WithCaller(ctx, caller), i)})
-			})
-		}
-		if running == 0 {
-			c.Send(asker, callEnded{failure})
-		}
-	}))
-	defer system.Root.Stop(pid)
-	res, err := live.Ask(ctx, system, pid, beginCalls{})
-	if ended, ok := res.(callEnded); ok {
-		return ended.err
-	}
-	return fmt.Errorf("%w: not all partitions have answered: %w", ringactor.ErrUnavailable, err)
-}
-
-type (
-	beginCalls struct{}
-	callEnded  struct{ err error }
-)
-
-// IgnoreDeadLetterLogging keeps the calls that their caller has given up out of protoactor's log.
-func (callEnded) IgnoreDeadLetterLogging() {}

@@ -28,6 +28,7 @@ var huntingTests = map[string]string{
 	"ordinary":     "TestOrdinary",
 	"overload":     "TestOverload",
 	"points":       "TestRestorePoints",
+	"queues":       "TestQueues",
 	"random":       "TestCluster",
 	"splits":       "TestSplits",
 	"topics":       "TestTopics",

@@ -72,7 +72,7 @@ func (b *bench) measure(ctx context.Context, r runner.Round, wanted setup, do ro
 	memory := runner.WatchMemory(c.processes(), func() { sample, err = s.take(do, r.For) })
 	sample.Memory = memory
 	// After an error the clients no longer know what the topic holds, and after a failover its leaders are no longer spread.
-	if err != nil || wanted.workload == failover {
+	if err != nil || wanted.workload == failover || wanted.workload == queueKill {
 		s.end(ctx)
 		delete(b.sessions, c)
 	}
@@ -97,15 +97,19 @@ func (b *bench) cluster(ctx context.Context, r runner.Round) (c *cluster, err er
 	if b.clusters == nil {
 		b.clusters = map[build]*cluster{}
 	}
+	c.system = r.System
 	b.clusters[key] = c
 	return c, nil
 }
 
-// warm warms a Kafka up before its first round, and again before its first with transactions, which take other paths.
+// warm warms a Kafka up before its first round, and again before its first with transactions or queues, which take other paths.
 func (b *bench) warm(ctx context.Context, c *cluster, r runner.Round) error {
 	mix, isWarm := warmUpMix, &c.isWarm
 	if b.setup.isTransactional {
 		mix, isWarm = transactionsMix, &c.isWarmForTransactions
+	}
+	if b.setup.workers > 0 {
+		mix, isWarm = queuesMix, &c.isWarmForQueues
 	}
 	if r.System == rivven || *isWarm {
 		return nil

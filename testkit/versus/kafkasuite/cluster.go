@@ -27,6 +27,7 @@ const (
 
 // A cluster is the servers of one system, whose ids begin with 1.
 type cluster struct {
+	system  string
 	dir     string
 	servers [replicas]server
 	trust   *tls.Config
@@ -37,7 +38,7 @@ type cluster struct {
 	// topics counts those that were created, so that each gets a new name.
 	topics int
 	// These say which warm-ups a Kafka has had.
-	isWarm, isWarmForTransactions bool
+	isWarm, isWarmForTransactions, isWarmForQueues bool
 }
 
 type server struct {

@@ -28,6 +28,7 @@ type session struct {
 
 	producer *kgo.Client
 	members  []*member
+	gang     gang
 	traffic  traffic
 	// Only workloads with transactions have these further producers.
 	transactors []*kgo.Client
@@ -97,6 +98,9 @@ func (s *session) prepare() error {
 	}
 	if err := s.sendToAll(max(s.backlogMiB<<20/payload.EventBytes/s.partitions, 1)); err != nil {
 		return err
+	}
+	if s.workers > 0 {
+		return s.hire()
 	}
 	if s.isTransactional {
 		return s.prepareTransactions()
@@ -220,6 +224,7 @@ func (s *session) drain() error {
 func (s *session) closeClients() {
 	s.fail(nil)
 	s.producer.Close()
+	s.gang.dismiss()
 	for _, m := range s.members {
 		m.client.Close()
 	}

@@ -57,6 +57,7 @@ type workload struct {
 	// lasts until they have run that many.
 	emptyProducers    int
 	emptyTransactions int64
+	sharing
 }
 
 const (
@@ -217,6 +218,7 @@ func (b *bench) cases(systems []string) (cases []runner.Case) {
 	add(runner.Case{Name: ledgerRate.name, Unit: "1/s", Per: "1,000 transactions", Slow: true}, setup{workload: ledgerRate}, ledgerRate.round())
 	add(runner.Case{Name: ledgerSize.name, Unit: "MB", Slow: true, Rounds: once}, setup{workload: ledgerSize}, (*session).growLedger)
 	cases = append(cases, b.crowdCases(systems)...)
+	cases = append(cases, b.queueCases(systems)...)
 	failures := func() int { return b.failures }
 	add(runner.Case{Name: "cut", Unit: "ms", Slow: true, Rounds: failures}, setup{workload: failover}, (*session).cut)
 	add(runner.Case{Name: "kill", Unit: "ms", Slow: true, Rounds: failures}, setup{workload: failover}, (*session).kill)
@@ -228,6 +230,10 @@ func (b *bench) cases(systems []string) (cases []runner.Case) {
 
 func (w workload) round() round {
 	switch {
+	case w == queueBacklog || w == queueSingle:
+		return (*session).workOff
+	case w.workers > 0:
+		return (*session).awaitHeartbeats
 	case w.emptyProducers > 0:
 		return (*session).commitEmpty
 	case w.backlogTransactions > 0:

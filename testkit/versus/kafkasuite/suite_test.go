@@ -65,7 +65,7 @@ func TestOurNodesGoThroughEachSortOfCase(t *testing.T) {
 	samples := measureOnce(t, rivven, "one", "large", "backlog/bytes", "backlog/tls", "groups", "keyed", "sparse/30",
 		"transactions/1/tuned", "transactions/16", "transactions/read", "transactions/read/ratio", "ledger/rate",
 		"crowd/form/classic", "crowd/idle/consumer", "metadata/answer", "metadata/create", "starved/consumer",
-		"kill", "cut")
+		"queue/backlog", "queue/single", "kill", "cut")
 	if ratio := samples["backlog/bytes"].Value; ratio < 0.95 || ratio > 1.05 {
 		t.Errorf("a consumer gets %.2f bytes for each that was sent", ratio)
 	}

@@ -19,8 +19,9 @@ type consumerCommands struct{ *command.Program }
 
 func (a consumerCommands) command() *cobra.Command {
 	var o command.Connection
-	c := o.Group("consumers", "See the consumers of logs, and move their cursors", a.list(&o), a.describe(&o), a.reset(&o), a.delete(&o))
-	c.Long = c.Short + ".\nApps declare them with consumer.New. The commands also work for the consumer\ngroups of Kafka's clients."
+	c := o.Group("consumers", "See the consumers of logs, and move their cursors",
+		a.list(&o), a.describe(&o), a.reset(&o), a.dead(&o), a.retry(&o), a.drop(&o), a.delete(&o))
+	c.Long = c.Short + ".\nApps declare them with consumer.New or consumer.Queue. The commands also work for\nthe consumer groups and share groups of Kafka's clients."
 	return c
 }
 
@@ -38,18 +39,43 @@ func (a consumerCommands) list(o *command.Connection) *cobra.Command {
 				KafkaGroups []client.KafkaGroup `json:"kafka_groups,omitempty"`
 			}{list, groups}
 			return printPartial(a.Program, both, cmp.Or(unknownLag(list.Consumers...), groupsErr, unknownGroupLag(groups...)), func(b *bytes.Buffer) {
-				if len(list.Consumers) > 0 || len(groups) == 0 {
-					a.summary(b, list.Consumers...)
-				}
-				if len(list.Consumers) > 0 && len(groups) > 0 {
-					b.WriteByte('\n')
-				}
-				if len(groups) > 0 {
-					a.groupSummary(b, groups...)
-				}
+				a.summaries(b, list.Consumers, groups)
 			})
 		}),
 	}
+}
+
+// summaries writes a table for each sort of reader that there is.
+func (a consumerCommands) summaries(b *bytes.Buffer, all []client.Consumer, allGroups []client.KafkaGroup) {
+	var consumers, queues []client.Consumer
+	for _, c := range all {
+		if c.Queue != nil {
+			queues = append(queues, c)
+		} else {
+			consumers = append(consumers, c)
+		}
+	}
+	var groups, shares []client.KafkaGroup
+	for _, g := range allGroups {
+		if g.Queue != nil {
+			shares = append(shares, g)
+		} else {
+			groups = append(groups, g)
+		}
+	}
+	begin := b.Len()
+	table := func(isDue bool, write func()) {
+		if isDue && b.Len() > begin {
+			b.WriteByte('\n')
+		}
+		if isDue {
+			write()
+		}
+	}
+	table(len(consumers) > 0 || len(all)+len(allGroups) == 0, func() { a.summary(b, consumers...) })
+	table(len(queues) > 0, func() { a.queueSummary(b, queues...) })
+	table(len(groups) > 0, func() { a.groupSummary(b, groups...) })
+	table(len(shares) > 0, func() { a.shareSummary(b, shares...) })
 }
 
 func unknownLag(all ...client.Consumer) error {
@@ -102,9 +128,14 @@ func (a consumerCommands) describeConsumer(ctx context.Context, c *client.Client
 		return err
 	}
 	return printPartial(a.Program, d, unknownLag(*d), func(b *bytes.Buffer) {
-		a.summary(b, *d)
-		if len(d.Partitions) > 0 {
-			b.WriteByte('\n')
+		a.summaries(b, []client.Consumer{*d}, nil)
+		if len(d.Partitions) == 0 {
+			return
+		}
+		b.WriteByte('\n')
+		if d.Queue != nil {
+			a.queueProgress(b, d.Partitions)
+		} else {
 			a.progress(b, d.Partitions)
 		}
 	})

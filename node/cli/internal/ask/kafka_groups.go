@@ -113,7 +113,7 @@ func (a consumerCommands) describeGroup(ctx context.Context, c *client.Client, n
 		return err
 	}
 	return printPartial(a.Program, g, unknownGroupLag(*g), func(b *bytes.Buffer) {
-		a.groupSummary(b, *g)
+		a.summaries(b, nil, []client.KafkaGroup{*g})
 		if len(g.Members) > 0 {
 			t := command.Table{Header: []string{"MEMBER", "INSTANCE", "HOST", "CLIENT"}}
 			for _, m := range g.Members {
@@ -122,7 +122,10 @@ func (a consumerCommands) describeGroup(ctx context.Context, c *client.Client, n
 			b.WriteByte('\n')
 			t.Write(b, a.Color)
 		}
-		if len(g.Partitions) > 0 {
+		if len(g.Partitions) > 0 && g.Queue != nil {
+			b.WriteByte('\n')
+			a.shareProgress(b, g.Partitions)
+		} else if len(g.Partitions) > 0 {
 			t := command.Table{Header: []string{"TOPIC", "PARTITION", "OFFSET", "LAG", "MEMBER"}}
 			for _, p := range g.Partitions {
 				lag := "-"

@@ -36,7 +36,7 @@ can't be deleted.`,
 			return &client.Error{Code: client.CodeInvalid, Message: fmt.Sprintf(
 				`topic %q is protected: to delete it, first run "rivven-node topics update %[1]s --set %s=false"`, name, protectedSetting)}
 		case t.Tracked:
-			isRead = a.readersOf(ctx, c, name).report(func(consumer *client.Consumer) uint64 { return consumer.Lag })
+			isRead = a.readersOf(ctx, c, name).report(unhandledIn)
 		}
 		if *dryRun {
 			text := "topic " + name + " would be deleted"

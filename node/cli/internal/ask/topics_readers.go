@@ -58,7 +58,7 @@ func (r *readers) addConsumers(ctx context.Context, c *client.Client, topic stri
 			continue
 		}
 		consumer, err := c.Consumer(ctx, listed.Name)
-		if err != nil || consumer.Problem != "" || consumer.Unknown > 0 {
+		if err != nil || consumer.Problem != "" || consumer.Unknown > 0 || consumer.Queue != nil && consumer.Queue.Stopped != "" {
 			r.doubt("how far consumer %q has got in some partitions", listed.Name)
 		}
 		if err == nil && consumer.Topic == topic {
@@ -90,7 +90,8 @@ func (r *readers) addGroups(ctx context.Context, c *client.Client, topic string)
 // isInDoubt reports whether a group's lag in a topic is unknown. A stopped group's lag leaves out what it would skip.
 func isInDoubt(group *client.KafkaGroup, topic string) bool {
 	return slices.ContainsFunc(group.Partitions, func(p client.KafkaGroupPartition) bool {
-		return p.Topic == topic && (group.Stopped != "" || group.Unknown > 0 && p.Lag == nil)
+		isStopped := group.Stopped != "" || p.Queue != nil && p.Queue.Stopped != ""
+		return p.Topic == topic && (isStopped || group.Unknown > 0 && p.Lag == nil)
 	})
 }
 
@@ -110,10 +111,14 @@ func (r *readers) report(missed func(*client.Consumer) uint64) (isRead bool) {
 func asConsumerOf(topic string, group *client.KafkaGroup) *client.Consumer {
 	consumer := &client.Consumer{Name: group.Name}
 	for _, p := range group.Partitions {
-		if p.Topic != topic || p.Offset == nil {
+		if p.Topic != topic || p.Offset == nil && p.Queue == nil {
 			continue
 		}
-		consumer.Partitions = append(consumer.Partitions, client.ConsumerPartition{Partition: p.Partition, Cursor: "committed", Offset: *p.Offset})
+		row := client.ConsumerPartition{Partition: p.Partition, Lag: p.Lag, Queue: p.Queue}
+		if p.Offset != nil {
+			row.Cursor, row.Offset = "committed", *p.Offset
+		}
+		consumer.Partitions = append(consumer.Partitions, row)
 		if p.Lag != nil {
 			consumer.Lag += *p.Lag
 		}
@@ -121,17 +126,37 @@ func asConsumerOf(topic string, group *client.KafkaGroup) *client.Consumer {
 	return consumer
 }
 
-// unhandledAmong counts the trimmed events that lie after a consumer's cursors.
-func unhandledAmong(trims []*client.LogTrimmed, consumer *client.Consumer) (events uint64) {
-	cursors := map[uint32]uint64{}
+// unhandledIn counts all events that a consumer hasn't handled. For a queue, those include its dead records.
+func unhandledIn(consumer *client.Consumer) uint64 {
+	events := consumer.Lag
 	for _, p := range consumer.Partitions {
-		if p.Cursor != "" {
-			cursors[p.Partition] = p.Offset
+		if p.Queue != nil {
+			events += p.Queue.Dead
+		}
+	}
+	return events
+}
+
+// unhandledAmong counts the trimmed events that lie after a consumer's cursors. For a queue, it counts from the first
+// unfinished or dead record on, so the result may include some that are accepted.
+func unhandledAmong(trims []*client.LogTrimmed, consumer *client.Consumer) (events uint64) {
+	rows := map[uint32]client.ConsumerPartition{}
+	for _, p := range consumer.Partitions {
+		if p.Cursor != "" || p.Queue != nil {
+			rows[p.Partition] = p
 		}
 	}
 	for _, trim := range trims {
-		if cursor, known := cursors[trim.Partition]; known && cursor < trim.Start {
-			events += min(trim.Start-cursor, trim.Removed)
+		p, isKnown := rows[trim.Partition]
+		cursor, most := p.Offset, trim.Removed
+		if p.Queue != nil && p.Queue.FirstDead != nil {
+			cursor = min(cursor, *p.Queue.FirstDead)
+		}
+		if p.Queue != nil && p.Lag != nil {
+			most = min(most, *p.Lag+p.Queue.Dead)
+		}
+		if isKnown && cursor < trim.Start {
+			events += min(trim.Start-cursor, most)
 		}
 	}
 	return events

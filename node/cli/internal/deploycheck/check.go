@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/hupe1980/rivven-cluster/internal/messages/ledger"
+	"github.com/hupe1980/rivven-cluster/internal/messages/sharekind"
 	"github.com/hupe1980/rivven-cluster/internal/status/schema"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkagroups"
@@ -131,7 +132,7 @@ func (c *check) listKinds(ctx context.Context) (all []client.KindStatus, _ error
 	}
 	// The kinds of Kafka's groups come with a node's configuration, and the ledger with its topics, so no program declares them.
 	isBuiltIn := func(name string) bool {
-		return name == kafkagroups.KindName || name == kafkagroups.KeeperName || name == ledger.KindName
+		return name == kafkagroups.KindName || name == kafkagroups.KeeperName || name == sharekind.Name || name == ledger.KindName
 	}
 	return slices.DeleteFunc(all, func(k client.KindStatus) bool { return !c.covers(k.Name) || isBuiltIn(k.Name) }), nil
 }

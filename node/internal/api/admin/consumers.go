@@ -34,7 +34,7 @@ func (s topicHandlers) describeConsumers(ctx context.Context, t team) *client.Co
 	fanout.Wait(len(names), consumersAtOnce, func(i int) error {
 		d, err := consumer.Describe(ctx, s, names[i])
 		if err != nil {
-			d = &client.Consumer{Name: names[i], Kind: consumer.KindPrefix + names[i], Problem: err.Error()}
+			d = &client.Consumer{Name: names[i], Kind: consumer.KindOf(s, names[i]), Problem: err.Error()}
 		}
 		d.Partitions = nil
 		out.Consumers[i] = *d

@@ -400,6 +400,7 @@ func TestServerMatchesOpenAPI(t *testing.T) {
 	exchangeWithRecords(t, judge)
 	exchangeWithConsumers(t, judge)
 	exchangeWithKafkaGroups(t, judge)
+	exchangeWithQueues(t, judge)
 	exchangeUnderDev(t, judge)
 	exchangeWithUsers(t, judge)
 	locked := newWorld(t, withTokens(t, "s3cret"))

@@ -531,6 +531,55 @@ paths:
         '403': {$ref: '#/components/responses/Error'}
         '404': {$ref: '#/components/responses/Error'}
         '503': {$ref: '#/components/responses/Error'}
+  /v1/consumers/{consumer}/dead:
+    parameters:
+    - name: consumer
+      in: path
+      required: true
+      description: The name of the consumer.
+      schema: {type: string}
+    get:
+      operationId: listQueueDead
+      summary: List the dead records of a queue.
+      description: The texts of errors need the permission to read the states of the queue's kind.
+      parameters:
+      - name: from
+        in: query
+        description: The field next of the page before.
+        schema: {type: string}
+      responses:
+        '200':
+          description: Up to 1,000 places of records. The records themselves are in their log.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/DeadRecords'}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '404': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+    post:
+      operationId: decideQueueDead
+      summary: Retry or drop dead records of a queue.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/DecideDead'}
+      responses:
+        '200':
+          description: How many records have left the list.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/DeadDecided'}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '404': {$ref: '#/components/responses/Error'}
+        '413': {$ref: '#/components/responses/Error'}
+        '415': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+        '504': {$ref: '#/components/responses/Error'}
   /v1/consumers/{consumer}/reset:
     parameters:
     - name: consumer
@@ -808,6 +857,55 @@ paths:
         '403': {$ref: '#/components/responses/Error'}
         '404': {$ref: '#/components/responses/Error'}
         '409': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+        '504': {$ref: '#/components/responses/Error'}
+  /v1/kafka-groups/{group}/dead:
+    parameters:
+    - name: group
+      in: path
+      required: true
+      description: The name of the consumer group.
+      schema: {type: string}
+    get:
+      operationId: listShareGroupDead
+      summary: List the dead records of a share group.
+      parameters:
+      - name: from
+        in: query
+        description: The field next of the page before.
+        schema: {type: string}
+      responses:
+        '200':
+          description: Up to 1,000 places of records. The records themselves are in their logs.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/DeadRecords'}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '404': {$ref: '#/components/responses/Error'}
+        '503': {$ref: '#/components/responses/Error'}
+    post:
+      operationId: decideShareGroupDead
+      summary: Retry or drop dead records of a share group.
+      description: It also works while the group has members.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/DecideDead'}
+      responses:
+        '200':
+          description: How many records have left the list.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/DeadDecided'}
+        '400': {$ref: '#/components/responses/Error'}
+        '401': {$ref: '#/components/responses/Error'}
+        '403': {$ref: '#/components/responses/Error'}
+        '404': {$ref: '#/components/responses/Error'}
+        '413': {$ref: '#/components/responses/Error'}
+        '415': {$ref: '#/components/responses/Error'}
         '503': {$ref: '#/components/responses/Error'}
         '504': {$ref: '#/components/responses/Error'}
   /v1/kafka-groups/{group}/reset:
@@ -4492,8 +4590,9 @@ components:
         kind: {type: string, description: '`kind` is the durable kind that stores the cursors. Roles refer to it.'}
         topic: {type: string}
         lag: {type: integer, minimum: 0, description: '`lag` counts the events after the cursors, in all partitions whose lag is known.'}
-        failing: {type: integer, description: '`failing` counts the partitions that are failing or lost, and `unknown` those whose lag is unknown.'}
-        unknown: {type: integer, description: '`failing` counts the partitions that are failing or lost, and `unknown` those whose lag is unknown.'}
+        failing: {type: integer, description: '`failing` counts the partitions that are failing, lost or stopped, and `unknown` those whose lag is unknown.'}
+        unknown: {type: integer, description: '`failing` counts the partitions that are failing, lost or stopped, and `unknown` those whose lag is unknown.'}
+        queue: {$ref: '#/components/schemas/QueueFigures', description: '`queue` is absent unless the consumer is a queue.'}
         problem: {type: string, description: '`problem` says why nothing is known about the partitions.'}
         partitions:
           items: {$ref: '#/components/schemas/ConsumerPartition'}
@@ -4506,7 +4605,7 @@ components:
         partition: {type: integer, minimum: 0}
         state:
           type: string
-          enum: [waiting, running, failing, lost]
+          enum: [waiting, running, failing, lost, stopped]
         node: {type: integer, minimum: 0, description: '`node` should run the function. It is 0 if the partition has no leader, or no running node has the consumer.'}
         cursor: {type: string, description: '`cursor` is the stored cursor, and `offset` the offset of the next event. `cursor` is empty until the consumer has begun.'}
         offset: {type: integer, minimum: 0, description: '`cursor` is the stored cursor, and `offset` the offset of the next event. `cursor` is empty until the consumer has begun.'}
@@ -4514,6 +4613,7 @@ components:
         skipped: {type: integer, minimum: 0, description: '`skipped` counts the events that were gone before the consumer got to them.'}
         error: {type: string, description: '`error` is the last error, which stays after a recovery. Only those see it who may read the states of the kind.'}
         error_time: {type: string, format: date-time, description: '`error_time` is when that error first occurred.'}
+        queue: {$ref: '#/components/schemas/QueueFigures', description: '`queue` is absent unless the consumer is a queue. `offset` is then that of the first unfinished record, and `node` is 0.'}
       type: object
       required: [partition, state, node, cursor, offset]
       description: ConsumerPartition is a consumer's progress in one partition.
@@ -4570,6 +4670,46 @@ components:
       type: object
       required: [partition, from, to]
       description: CursorMove has the offsets of a partition's cursor before and after a reset.
+    DeadDecided:
+      properties:
+        records: {type: integer, minimum: 0}
+      type: object
+      required: [records]
+      description: DeadDecided is the result of a retry or a drop.
+    DeadRecord:
+      properties:
+        topic: {type: string}
+        partition: {type: integer, minimum: 0}
+        offset: {type: integer, minimum: 0}
+        attempts: {type: integer}
+        reason: {type: string, description: '`reason` is "rejected", "attempts" if it has used them up, or "unreadable".'}
+        error: {type: string, description: '`error` is the error of the last attempt in Go. Only those see it who may read the states of the queue''s kind.'}
+        time: {type: string, format: date-time, description: '`time` is when the record became dead.'}
+      type: object
+      required: [topic, partition, offset, attempts, reason, time]
+      description: DeadRecord names a record that a queue no longer delivers. The record itself is still in its log.
+    DeadRecords:
+      properties:
+        records:
+          items: {$ref: '#/components/schemas/DeadRecord'}
+          type: array
+        next: {type: string, description: '`next` is where the next page begins. It is empty after the last page.'}
+      type: object
+      required: [records]
+      description: DeadRecords is one page of a queue's dead records, in the order of their topics, partitions and offsets.
+    DecideDead:
+      properties:
+        retry: {type: boolean, description: '`retry` gives the records all their attempts again.'}
+        drop: {type: boolean, description: '`drop` removes them from the list. Without offsets, it also clears the count of lost records.'}
+        topic: {type: string, description: '`topic` is empty for all topics of the queue, and `partition` is absent for all partitions.'}
+        partition: {type: integer, minimum: 0, description: '`topic` is empty for all topics of the queue, and `partition` is absent for all partitions.'}
+        offsets:
+          items: {type: integer, minimum: 0}
+          type: array
+          description: '`offsets` is empty for all dead records. Otherwise `topic` and `partition` must select one partition.'
+      additionalProperties: false
+      type: object
+      description: DecideDead retries or drops dead records. Set exactly one of `retry` and `drop`.
     Deletion:
       properties:
         revision: {type: integer, minimum: 0, description: Delete only if the key has this revision.}
@@ -4899,6 +5039,8 @@ components:
           - archive_failing
           - archive_borrowed
           - archive_strays
+          - queue_stopped
+          - queue_dead_records
         nodes:
           items: {$ref: '#/components/schemas/NodeID'}
           type: array
@@ -5099,6 +5241,7 @@ components:
         stalled_since: {type: string, format: date-time, description: '`stalled_since` is set if the lag has grown at least 30 seconds ago, and the group has committed nothing since.'}
         problem: {type: string, description: '`problem` says why nothing is known about the partitions.'}
         stopped: {type: string, description: '`stopped` says why the group waits for a reset after a restore.'}
+        queue: {$ref: '#/components/schemas/QueueFigures', description: '`queue` is absent unless it is a share group, whose `lag` counts the unfinished records.'}
         members:
           items: {$ref: '#/components/schemas/KafkaMember'}
           type: array
@@ -5120,6 +5263,7 @@ components:
         lag: {type: integer, minimum: 0, description: '`lag` counts the events after the offset. It is absent without an offset, or if the log hasn''t answered.'}
         committed: {type: string, format: date-time, description: '`committed` is when a commit last changed the offset, if that is known.'}
         member: {type: string, description: '`member` is the id of the member that the partition is assigned to. It is empty unless the group is stable.'}
+        queue: {$ref: '#/components/schemas/QueueFigures', description: '`queue` is absent unless the group is a share group. `offset` is then that of the first unfinished record.'}
       type: object
       required: [topic, partition]
       description: KafkaGroupPartition is a consumer group's progress in one partition.
@@ -6182,6 +6326,18 @@ components:
       type: object
       required: [removed, unreached, paused]
       description: Purged says what one page of a purge has removed, and where to continue.
+    QueueFigures:
+      properties:
+        locked: {type: integer, minimum: 0, description: '`locked` counts the unfinished records that workers hold.'}
+        dead: {type: integer, minimum: 0, description: '`dead` counts the records that were rejected or have used up their attempts.'}
+        lost: {type: integer, minimum: 0, description: '`lost` counts the unfinished and dead records that the log has removed, since the last drop of all dead records.'}
+        oldest: {type: string, format: date-time, description: '`oldest` is when the oldest unfinished record was stored.'}
+        first_dead: {type: integer, minimum: 0, description: '`first_dead` is the offset of a partition''s first dead record.'}
+        stopped: {type: string, description: '`stopped` says why the queue takes no new records until an operator acts.'}
+        copy_failure: {type: string, description: '`copy_failure` says why dead records can''t be copied to the queue''s dead letter topic.'}
+      type: object
+      required: [locked, dead]
+      description: QueueFigures is what a queue has beside a consumer's figures, in one partition or in all. Its lag counts the unfinished records, which are those that are neither accepted nor dead.
     RaftDisk:
       properties:
         file_bytes: {type: integer, minimum: 0, description: Database and journal; 0 if the store has no file.}

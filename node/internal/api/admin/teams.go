@@ -142,6 +142,16 @@ func (t team) censorGroup(g *client.KafkaGroup) {
 	if g.Problem != "" {
 		g.Problem = withheld
 	}
+	censorQueue(g.Queue)
+	for i := range g.Partitions {
+		censorQueue(g.Partitions[i].Queue)
+	}
+}
+
+func censorQueue(q *client.QueueFigures) {
+	if q != nil && q.CopyFailure != "" {
+		q.CopyFailure = "its dead letter topic: check that it exists and that its namer may produce to it, or ask an operator"
+	}
 }
 
 // censorTransaction removes the topics and groups that another token has added under one of the team's ids. It also

@@ -41,10 +41,14 @@ func (s *Server) topicTable() []route {
 		answers(api.ListConsumers(), topics.listConsumers),
 		answers(api.GetConsumer(), topics.getConsumer),
 		accepts(api.ResetConsumer(), topics.resetConsumer),
+		answers(api.ListQueueDead(), topics.listQueueDead),
+		accepts(api.DecideQueueDead(), topics.decideQueueDead),
 		answers(api.ListKafkaGroups(), topics.listKafkaGroups),
 		answers(api.GetKafkaGroup(), topics.getKafkaGroup),
 		accepts(api.ResetKafkaGroup(), topics.resetKafkaGroup),
 		answers(api.DeleteKafkaGroup(), topics.deleteKafkaGroup),
+		answers(api.ListShareGroupDead(), topics.listShareGroupDead),
+		accepts(api.DecideShareGroupDead(), topics.decideShareGroupDead),
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/internal/access"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/cluster"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/errcode"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkagroups"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkalink"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/meters"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/wire"
@@ -38,6 +39,7 @@ type Handlers struct {
 	Brokers  *cluster.Brokers
 	Topics   *cluster.Topics
 	Logs     *topiclog.Client
+	Groups   *kafkagroups.Client
 	Meters   *meters.Meters
 	Tokens   *access.Tokens
 	SetRates kafkalink.RateSetter

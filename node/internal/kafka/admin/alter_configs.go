@@ -50,7 +50,7 @@ func (h *Handlers) AlterConfigs(c *wire.Call, r *kmsg.AlterConfigsRequest, out *
 //
 // Kafka sets or deletes single settings of a topic or a broker, or edits those that are lists.
 //
-// We change only topics, because a broker's settings come from its node's configuration. We refuse values whose promise we
+// We change only topics and share groups, because a broker's settings come from its node's configuration. We refuse values whose promise we
 // couldn't keep, such as min.insync.replicas above the replication factor, or compaction for a topic that was created without it.
 func (h *Handlers) IncrementalAlterConfigs(c *wire.Call, r *kmsg.IncrementalAlterConfigsRequest, out *kmsg.IncrementalAlterConfigsResponse) {
 	out.Resources = h.alterAll(c, r.Resources, alterOptions{onlyChecks: r.ValidateOnly})
@@ -83,6 +83,8 @@ func (h *Handlers) alter(ctx context.Context, c *wire.Call, a alteration, option
 			}
 			return h.alterTopic(ctx, c, a, options)
 		})
+	case a.ResourceType == kmsg.ConfigResourceTypeGroupConfig:
+		return h.alterGroup(ctx, c, a, options, repetition)
 	case !c.IsAdmin():
 		return c.Forbid(kerr.ClusterAuthorizationFailed, "")
 	case a.ResourceType == kmsg.ConfigResourceTypeBroker:

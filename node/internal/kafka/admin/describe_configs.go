@@ -28,7 +28,7 @@ const (
 )
 
 var (
-	errNoSettings     = errcode.Refuse(kerr.InvalidRequest, "only topics and brokers have settings")
+	errNoSettings     = errcode.Refuse(kerr.InvalidRequest, "only topics, brokers and share groups have settings")
 	errTooManyConfigs = errcode.Refuse(kerr.PolicyViolation, "the answer is full: ask for fewer topics")
 )
 
@@ -86,7 +86,8 @@ type configsRequest struct {
 // We differ in these points:
 //   - A topic shows all of Kafka's settings. Each one's documentation says whether it has an effect here.
 //   - Our own settings, whose names begin with "log.", are shown only if the client names them.
-//   - A broker shows only what a new topic would get, and all of that is read-only. Groups have no settings.
+//   - A broker shows only what a new topic would get, and all of that is read-only.
+//   - A group shows only the settings of share groups.
 //   - Once the response is full, the remaining topics get POLICY_VIOLATION.
 func (h *Handlers) DescribeConfigs(c *wire.Call, r *kmsg.DescribeConfigsRequest, out *kmsg.DescribeConfigsResponse) {
 	room, err := reserveConfigs(c, len(r.Resources))
@@ -113,6 +114,8 @@ func (d *configsRequest) configsOf(wanted kmsg.DescribeConfigsRequestResource) (
 	switch isTopic := wanted.ResourceType == kmsg.ConfigResourceTypeTopic; {
 	case isTopic && !d.MayDescribeTopic(name):
 		return nil, d.Forbid(kerr.TopicAuthorizationFailed, name)
+	case wanted.ResourceType == kmsg.ConfigResourceTypeGroupConfig:
+		return d.groupConfigs(name, names)
 	case d.Principal.Role == "":
 		return nil, d.Forbid(kerr.ClusterAuthorizationFailed, "")
 	case d.room < 0:

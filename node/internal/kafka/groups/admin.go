@@ -46,6 +46,9 @@ func (h *Handlers) describeGroup(ctx context.Context, c *wire.Call, g *kmsg.Desc
 		return err
 	}
 	a, err := h.Client.Describe(ctx, g.Group)
+	if a.GetShareGroup() != nil { // tools then send ShareGroupDescribe
+		err = kafkagroups.NoSuchGroup
+	}
 	if errors.Is(err, kafkagroups.NoSuchGroup) {
 		g.State = "Dead"
 		if c.Version < 6 {

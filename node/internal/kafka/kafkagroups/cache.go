@@ -92,9 +92,9 @@ func (c *stateCache) take(key string, stored []byte) (*cachedState, error) {
 	if err := proto.Unmarshal(stored, decoded); err != nil {
 		return nil, fmt.Errorf("the group can't be decoded: %w", err)
 	}
-	if decoded.Format > format {
+	if decoded.Format > shareFormat {
 		return nil, fmt.Errorf("the group has the format %d, but this version knows only %d: upgrade the node",
-			decoded.Format, format)
+			decoded.Format, shareFormat)
 	}
 	return &cachedState{key: key, stored: stored, decoded: decoded}, nil
 }

@@ -96,6 +96,10 @@ func (g group) mayStayTheSame(message proto.Message) bool {
 		return true
 	case *groupspb.Commit, *groupspb.CheckCommit, *ledger.Delivery:
 		return onlyStoresOffsets
+	case *groupspb.ShareHeartbeat:
+		return m.Caller.GetGeneration() > JoinEpoch && m.Names == nil
+	case *groupspb.OpenShare:
+		return g.IsShare
 	case *groupspb.Sync:
 		return g.Phase == groupspb.Phase_PHASE_STABLE
 	case *groupspb.ConsumerHeartbeat:

@@ -16,10 +16,12 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/internal/messages/ledger"
+	"github.com/hupe1980/rivven-cluster/internal/messages/sharekind"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkagroups/groupspb"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/consumer/delivery"
 )
 
 const (
@@ -38,13 +40,17 @@ type Client struct {
 	system          *actor.ActorSystem
 	groups, tracker ringactor.Kind
 	user            string
+	// queues has the delivery state of the share groups.
+	queues *delivery.Store
 	// ledger returns the node's client for the ledger of transactions. Only marked groups need that.
 	ledger func(*actor.ActorSystem) ledger.Client
 }
 
 // NewClient returns the client of a node.
 func NewClient(system *actor.ActorSystem) *Client {
-	return &Client{system: system, groups: groupsKind(), tracker: trackerKind(), ledger: topiclog.LedgerOf}
+	c := &Client{system: system, groups: groupsKind(), tracker: trackerKind(), ledger: topiclog.LedgerOf}
+	c.queues = delivery.NewStore(c, sharekind.Name)
+	return c
 }
 
 // For returns a client whose joins and commits make a user the owner of a group that has none.
@@ -401,6 +407,9 @@ func (c *Client) Describe(ctx context.Context, group string) (*groupspb.Answer, 
 // Delete removes a group that has no members, with its offsets.
 func (c *Client) Delete(ctx context.Context, group string) error {
 	_, err := c.askAfterDeliveries(ctx, group, func(hasWaited bool) proto.Message { return &groupspb.Delete{HasWaited: hasWaited} })
+	if errors.Is(err, mustDeleteQueue) {
+		return c.deleteShareGroup(ctx, group)
+	}
 	return err
 }
 

@@ -47,7 +47,10 @@ func classicViews(g *groupspb.Group) (views []*groupspb.MemberView) {
 
 // TypeOfGroup returns Kafka's name for the protocol of a group.
 func TypeOfGroup(g *groupspb.Group) string {
-	if IsConsumerGroup(g) {
+	switch {
+	case g.IsShare:
+		return ShareProtocol
+	case IsConsumerGroup(g):
 		return "consumer"
 	}
 	return "classic"
@@ -66,7 +69,7 @@ func StateOfGroup(g *groupspb.Group) string {
 
 // generationOf returns the number that rises when a group's partitions move.
 func generationOf(g *groupspb.Group) int32 {
-	if IsConsumerGroup(g) {
+	if IsConsumerGroup(g) || g.IsShare {
 		return g.LastEpoch
 	}
 	return g.Generation

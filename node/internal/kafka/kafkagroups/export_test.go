@@ -43,7 +43,7 @@ func CheckedKinds(test testing.TB) []ringactor.Kind {
 		}
 		return next, answer, nil
 	}
-	return []ringactor.Kind{groupsKindWith(handler), trackerKind()}
+	return append([]ringactor.Kind{groupsKindWith(handler)}, Kinds()[1:]...)
 }
 
 func decode(stored []byte) *groupspb.Group {

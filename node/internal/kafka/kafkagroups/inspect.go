@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkagroups/groupspb"
 	"github.com/hupe1980/rivven-cluster/ringactor"
@@ -26,20 +27,30 @@ func summaryOf(name, owner, state string, generation int32, members int) client.
 // has never served Kafka's clients. The lags that aren't known when ctx ends are left out.
 func (in *Inspector) List(ctx context.Context, topics ...string) ([]client.KafkaGroup, error) {
 	groups := []client.KafkaGroup{}
+	var shares []client.KafkaGroup
 	err := in.groups.List(ctx, func(name string, g *groupspb.Group) {
-		if in.seesGroup(name) {
-			groups = append(groups, summaryOf(name, g.Owner, StateOfGroup(g), generationOf(g), len(g.Members)))
+		switch summary := summaryOf(name, g.Owner, StateOfGroup(g), generationOf(g), len(g.Members)); {
+		case !in.seesGroup(name):
+		case g.IsShare:
+			shares = append(shares, summary)
+		default:
+			groups = append(groups, summary)
 		}
 	})
 	if err != nil && !errors.Is(err, ringactor.ErrNotFound) {
 		return nil, err
 	}
-	if len(groups) == 0 {
-		return groups, nil
+	awaitShares := live.Ahead(in.groups.system, func() ([]client.KafkaGroup, error) {
+		return in.measureShares(ctx, shares, topics), nil
+	})
+	if len(groups) > 0 {
+		s, awaitTrends := in.newSurvey(), in.groups.askForTrends(ctx, "")
+		groups = s.addLags(ctx, groups, slices.Sorted(slices.Values(topics)))
+		s.addTrends(groups, awaitTrends())
 	}
-	s, awaitTrends := in.newSurvey(), in.groups.askForTrends(ctx, "")
-	groups = s.addLags(ctx, groups, slices.Sorted(slices.Values(topics)))
-	s.addTrends(groups, awaitTrends())
+	shares, _ = awaitShares() // it has no error
+	groups = append(groups, shares...)
+	slices.SortFunc(groups, func(a, b client.KafkaGroup) int { return cmp.Compare(a.Name, b.Name) })
 	return groups, nil
 }
 
@@ -214,6 +225,9 @@ func (in *Inspector) Describe(ctx context.Context, name string) (*client.KafkaGr
 	a, err := in.groups.Describe(ctx, name)
 	if err != nil {
 		return nil, explainRead(name, err)
+	}
+	if a.ShareGroup != nil {
+		return in.describeShare(ctx, name, a.ShareGroup)
 	}
 	s, awaitTrends := in.newSurvey(), in.groups.askForTrends(ctx, name)
 	g := summaryOf(name, a.Owner, StateOf(a.Phase), a.Generation, len(a.Members))

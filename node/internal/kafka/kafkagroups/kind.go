@@ -1,5 +1,6 @@
 // Package kafkagroups coordinates the consumer groups of Kafka's clients, with Kafka's classic protocol (members.go,
-// rebalance.go) and with its newer consumer protocol (consumer.go).
+// rebalance.go) and with its newer consumer protocol (consumer.go). It also keeps the members of share
+// groups (share.go), whose delivery state is in a kind of its own.
 //
 // A group is a durable actor, so its members, its generation and its offsets survive the loss of a node, and a failover
 // causes no rebalance. Heartbeats only read that actor. When each member was last heard is in the memory of one
@@ -21,9 +22,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/internal/messages/ledger"
+	"github.com/hupe1980/rivven-cluster/internal/messages/sharekind"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkagroups/groupspb"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/consumer/delivery"
 )
 
 // These names are a stored format, and so are the names of the offsets.
@@ -31,10 +34,12 @@ const (
 	// KindName is the name of the durable kind whose keys are the groups.
 	KindName = "rivven-kafka-groups"
 	// KeeperName is the name under which operators see the session tracker, which is a singleton.
-	KeeperName = "rivven-kafka-keeper"
+	KeeperName = sharekind.Companion
 
 	// Format 1 is the same without seats and marks, so a group that has it needs no migration.
-	format                           = 2
+	format = 2
+	// shareFormat is format with the fields of a share group.
+	shareFormat                      = 3
 	markName                         = "transactions"
 	phaseReminder, retentionReminder = "phase", "retention"
 )
@@ -104,6 +109,8 @@ const (
 	needsResolution Code = 14
 	// mustWait asks the [Client] to wait for the offsets of committed transactions, and to repeat its request. It is UNSTABLE_OFFSET_COMMIT.
 	mustWait Code = 88
+	// mustDeleteQueue asks the [Client] to delete a share group's delivery state first. It is FENCED_STATE_EPOCH.
+	mustDeleteQueue Code = 124
 )
 
 func (c Code) Error() string {
@@ -113,7 +120,9 @@ func (c Code) Error() string {
 func answerWith(c Code) *groupspb.Answer { return &groupspb.Answer{Code: int32(c)} }
 
 // Kinds returns what a node runs if it serves Kafka's clients. Other nodes can use a [Client] without them.
-func Kinds() []ringactor.Kind { return []ringactor.Kind{groupsKind(), trackerKind()} }
+func Kinds() []ringactor.Kind {
+	return []ringactor.Kind{groupsKind(), trackerKind(), delivery.Kind(sharekind.Name)}
+}
 
 func groupsKind() ringactor.Kind { return groupsKindWith(new(stateCache).handle) }
 
@@ -150,7 +159,14 @@ func callerOf(message proto.Message) *groupspb.Caller {
 func (g group) dispatch(message proto.Message) (proto.Message, error) {
 	g.enterCluster(callerOf(message).GetCluster())
 	g.crossLoss(callerOf(message))
+	if code := g.checkType(message); code != 0 {
+		return answerWith(code), nil
+	}
 	switch m := message.(type) {
+	case *groupspb.ShareHeartbeat:
+		return g.shareHeartbeat(m), nil
+	case *groupspb.OpenShare:
+		return answerWith(g.openShare(m)), nil
 	case *groupspb.Join:
 		return g.join(m), nil
 	case *groupspb.Sync:
@@ -218,6 +234,8 @@ func (g group) delete(d *groupspb.Delete) Code {
 		return mustWait
 	case !g.exists():
 		return NoSuchGroup
+	case g.IsShare && !d.HasNoQueue:
+		return mustDeleteQueue
 	}
 	g.deleteAllButMark()
 	return 0
@@ -229,6 +247,10 @@ func (g group) describe(withMembers bool) *groupspb.Answer {
 	}
 	a := g.summary()
 	a.Owner, a.IsMarked = g.Owner, g.isMarked()
+	if g.IsShare {
+		a.ShareGroup = g.describeShare(withMembers)
+		return a
+	}
 	if !withMembers {
 		return a
 	}

@@ -13,6 +13,10 @@ func hasJoined(m *groupspb.Member) bool { return m.JoinToken != "" }
 // rebalance follows each change of the members or their topics. A consumer group gets its new targets at once. In a classic
 // group it makes all members join again, unless they are doing so. Once all have, it begins the next generation.
 func (g group) rebalance() {
+	if g.IsShare {
+		g.tidyShare()
+		return
+	}
 	g.pruneTables()
 	if IsConsumerGroup(g.Group) {
 		g.assignTargets()

@@ -60,8 +60,10 @@ func (in *Inspector) Reset(ctx context.Context, name string, r client.ResetKafka
 	case errors.Is(err, NoSuchGroup) && r.Topic != "":
 	case err != nil:
 		return nil, explainRead(name, err)
-	case len(a.Members) > 0:
+	case len(a.Members) > 0, len(a.ShareGroup.GetMembers()) > 0:
 		return nil, ErrHasMembers
+	case a.ShareGroup != nil:
+		return in.resetShare(ctx, name, r)
 	case a.IsMarked: // so that the reset also covers a topic whose first offsets are on their way
 		if err := in.groups.awaitDeliveries(ctx, name); err != nil {
 			return nil, err

@@ -14,6 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/health/logwatch"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkagroups/groupspb"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/consumer/delivery"
 )
 
 const (
@@ -78,6 +79,7 @@ func (st *sessionTracker) stopReviews() {
 		st.cancel()
 		st.groupCount.Set(0)
 		st.memberCount.Set(0)
+		st.client.queues.Report(nil)
 		st.reportStopped(nil)
 		st.reportUsage(nil)
 		st.reportLags(nil)
@@ -97,8 +99,12 @@ func (st *sessionTracker) review(ctx actor.Context) {
 		var groups []client.KafkaGroup
 		var members []*groupspb.Admit
 		var idle []idleGroup
+		var shares []string
 		err := st.client.List(ctx, func(name string, g *groupspb.Group) {
 			groups = append(groups, client.KafkaGroup{Name: name, Owner: g.Owner, MemberCount: len(g.Members)})
+			if g.IsShare {
+				shares = append(shares, name)
+			}
 			if g.IdleSinceMs != 0 && len(g.Members) == 0 {
 				idle = append(idle, idleGroup{name, g.Owner, g.IdleSinceMs})
 			}
@@ -114,7 +120,7 @@ func (st *sessionTracker) review(ctx actor.Context) {
 			}
 			st.adopt(ctx, groups, members)
 			st.reportUsage(groups)
-			st.measureLags(ctx, groups, idle)
+			st.measureLags(ctx, groups, idle, shares)
 		}
 	})
 }
@@ -146,11 +152,18 @@ func (st *sessionTracker) forgetIfEmpty(name string) {
 	}
 }
 
-func (st *sessionTracker) measureLags(ctx actor.Context, groups []client.KafkaGroup, idle []idleGroup) {
+func (st *sessionTracker) measureLags(ctx actor.Context, groups []client.KafkaGroup, idle []idleGroup, shares []string) {
 	surplus, kept := splitSurplus(idle, groups)
+	groups = slices.DeleteFunc(groups, func(g client.KafkaGroup) bool {
+		_, isShare := slices.BinarySearch(shares, g.Name)
+		return isShare
+	})
 	st.idle = byOwner(kept)
 	st.step(ctx, reviewTimeout, func(ctx context.Context) func(actor.Context) {
 		st.client.dropIdle(ctx, surplus, "its owner has too many groups")
+		awaitQueues := live.Ahead(st.client.system, func() ([]delivery.Summary, error) {
+			return NewInspector(st.client).reviewShares(ctx, shares), nil
+		})
 		s := NewInspector(st.client).newSurvey()
 		s.addLags(ctx, groups, nil)
 		spent := slices.DeleteFunc(kept, func(g idleGroup) bool { return !s.isSpent[g.name] })
@@ -158,7 +171,9 @@ func (st *sessionTracker) measureLags(ctx actor.Context, groups []client.KafkaGr
 		for _, o := range s.outdated {
 			_, _ = st.client.ask(ctx, o.group, o.forget) // the next review tries again
 		}
+		queues, _ := awaitQueues() // it has no error
 		return func(ctx actor.Context) {
+			st.client.queues.Report(queues)
 			st.reportStopped(groups)
 			st.trends = st.trends.after(groups, s.standings, actors.EnvOf(ctx).Now())
 			st.reportLags(withoutUnassigned(withoutIdle(groups, idle), s.standings))

@@ -64,6 +64,9 @@ func (c *Call) ListenerIndex() int { return c.conn.listener.index }
 // ConnectedAt returns the time of the server's clock at which the connection was opened.
 func (c *Call) ConnectedAt() time.Duration { return c.conn.openedAt }
 
+// Connection returns a context that ends with the connection. All of its calls get the same one, so it also names it.
+func (c *Call) Connection() context.Context { return c.conn.ctx }
+
 // CloseConnection is for a failure that the response can't express. The client repeats its request on a new connection.
 func (c *Call) CloseConnection() { c.conn.close() }
 

@@ -38,9 +38,8 @@ func (c *Call) TopicOperations(topic string) int32 {
 
 // GroupOperations returns the bits for what the client may do with a group.
 func (c *Call) GroupOperations(group string) int32 {
-	return bitsIf(c.MayDescribeGroup(group), describeBit) |
-		bitsIf(c.Principal.Role.MayUseGroup(group), readBit|deleteBit) |
-		bitsIf(c.IsAdmin(), describeConfigsBit|alterConfigsBit)
+	return bitsIf(c.MayDescribeGroup(group), describeBit|describeConfigsBit) |
+		bitsIf(c.Principal.Role.MayUseGroup(group), readBit|deleteBit|alterConfigsBit)
 }
 
 // ClusterOperations returns the bits for what the client may do with the cluster.

@@ -71,7 +71,7 @@ const maxLoggedDetail = 1 << 10
 // destructiveRequests can delete records or offsets. A change of settings can shorten a retention.
 var destructiveRequests = []kmsg.Key{
 	kmsg.DeleteTopics, kmsg.DeleteRecords, kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs,
-	kmsg.DeleteGroups, kmsg.OffsetDelete, kmsg.WriteTxnMarkers,
+	kmsg.DeleteGroups, kmsg.OffsetDelete, kmsg.WriteTxnMarkers, kmsg.AlterShareGroupOffsets, kmsg.DeleteShareGroupOffsets,
 }
 
 // Audit records a change to a topic or a group, with the code that the client gets. detail may be empty.

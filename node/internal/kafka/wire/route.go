@@ -20,6 +20,8 @@ type Route struct {
 	// MayWait means that the handler waits for something that may never happen, such as new records. The server ends
 	// the call's context when the node drains, or when others need the request's memory.
 	MayWait bool
+	// Level is the feature level from which the request is offered, or 0.
+	Level uint32
 
 	// firstFlexible is the first version whose headers have tagged fields.
 	firstFlexible int16

@@ -17,7 +17,7 @@ import (
 const throttlePoll = 100 * time.Millisecond
 
 func flowOf(key int16, user string) (_ access.Flow, hasRate bool) {
-	isFetch := key == kmsg.Fetch.Int16()
+	isFetch := key == kmsg.Fetch.Int16() || key == kmsg.ShareFetch.Int16()
 	return access.Flow{User: user, Consumes: isFetch}, isFetch || key == kmsg.Produce.Int16()
 }
 
@@ -62,10 +62,17 @@ func (c *Call) flow() (access.Flow, bool) {
 // limitFetch keeps an answer to a quarter second's worth, where a client may ask for a minute's. The answer still has
 // at least one batch.
 func (c *Call) limitFetch(request kmsg.Request) {
-	fetch, isFetch := request.(*kmsg.FetchRequest)
-	if flow, isLimited := c.flow(); isFetch && isLimited {
-		fetch.MaxBytes = int32(min(int64(fetch.MaxBytes), int64(c.server.Tokens.Rate(flow)/4)+1))
+	flow, isLimited := c.flow()
+	if !isLimited {
+		return
+	}
+	most := int64(c.server.Tokens.Rate(flow)/4) + 1
+	switch fetch := request.(type) {
+	case *kmsg.FetchRequest:
+		fetch.MaxBytes = int32(min(int64(fetch.MaxBytes), most))
 		fetch.MinBytes = min(fetch.MinBytes, fetch.MaxBytes)
+	case *kmsg.ShareFetchRequest:
+		fetch.MaxBytes = int32(min(int64(fetch.MaxBytes), most))
 	}
 }
 
@@ -79,6 +86,15 @@ func (c *Call) throttle(response kmsg.Response) {
 		bytes := 0
 		for _, pieces := range c.Records {
 			bytes += pieces.Size()
+		}
+		c.conn.charge(flow, bytes)
+	}
+	if fetch, isFetch := response.(*kmsg.ShareFetchResponse); isFetch {
+		bytes := 0
+		for _, t := range fetch.Topics {
+			for i := range t.Partitions {
+				bytes += len(t.Partitions[i].Records)
+			}
 		}
 		c.conn.charge(flow, bytes)
 	}

@@ -126,6 +126,22 @@ func TestConsumersInBrowser(t *testing.T) {
 	u.checkErrors()
 }
 
+func TestQueuesInBrowser(t *testing.T) {
+	u := newUser(t)
+	u.Open("http://" + shoptest.StartWithQueues(t).AdminAddress() + "/#/groups")
+	u.enter(shoptest.ViewerToken)
+	u.cell("mailer", "State", "App's queue, 1 dead record")
+	u.cell("packing", "State", "Empty share group, 1 dead record")
+	u.click(".list a", "packing")
+	u.cell("orders", "Unfinished", "2")
+	u.shows(".summary", "consumers dead", "Oldest")
+	u.looks("share-group")
+	u.click("header a", "Groups")
+	u.click(".list a", "mailer")
+	u.cell("orders", "Dead", "1")
+	u.checkErrors()
+}
+
 func TestKafkaGroupsInBrowser(t *testing.T) {
 	u := newUser(t)
 	u.Open("http://" + shoptest.StartWithKafkaGroups(t).AdminAddress() + "/")

@@ -845,6 +845,138 @@ func (x *ConsumerHeartbeat) GetResolution() *Resolution {
 	return nil
 }
 
+// ShareHeartbeat joins a share group, stays in it, or leaves it.
+type ShareHeartbeat struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Caller *Caller                `protobuf:"bytes,1,opt,name=caller,proto3" json:"caller,omitempty"` // its generation is the member epoch
+	// Absent names haven't changed.
+	Names *TopicNames `protobuf:"bytes,2,opt,name=names,proto3" json:"names,omitempty"`
+	// Only a join has these.
+	Member        *Member `protobuf:"bytes,3,opt,name=member,proto3" json:"member,omitempty"`
+	Owner         string  `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"` // for a group that has none yet
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShareHeartbeat) Reset() {
+	*x = ShareHeartbeat{}
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShareHeartbeat) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShareHeartbeat) ProtoMessage() {}
+
+func (x *ShareHeartbeat) ProtoReflect() protoreflect.Message {
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShareHeartbeat.ProtoReflect.Descriptor instead.
+func (*ShareHeartbeat) Descriptor() ([]byte, []int) {
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *ShareHeartbeat) GetCaller() *Caller {
+	if x != nil {
+		return x.Caller
+	}
+	return nil
+}
+
+func (x *ShareHeartbeat) GetNames() *TopicNames {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+func (x *ShareHeartbeat) GetMember() *Member {
+	if x != nil {
+		return x.Member
+	}
+	return nil
+}
+
+func (x *ShareHeartbeat) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+// OpenShare is refused unless the group is a share group afterwards.
+type OpenShare struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	MayCreate     bool                   `protobuf:"varint,1,opt,name=may_create,json=mayCreate,proto3" json:"may_create,omitempty"` // as in Commit
+	Owner         string                 `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
+	NeedsEmpty    bool                   `protobuf:"varint,3,opt,name=needs_empty,json=needsEmpty,proto3" json:"needs_empty,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OpenShare) Reset() {
+	*x = OpenShare{}
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OpenShare) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OpenShare) ProtoMessage() {}
+
+func (x *OpenShare) ProtoReflect() protoreflect.Message {
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OpenShare.ProtoReflect.Descriptor instead.
+func (*OpenShare) Descriptor() ([]byte, []int) {
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *OpenShare) GetMayCreate() bool {
+	if x != nil {
+		return x.MayCreate
+	}
+	return false
+}
+
+func (x *OpenShare) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *OpenShare) GetNeedsEmpty() bool {
+	if x != nil {
+		return x.NeedsEmpty
+	}
+	return false
+}
+
 type TopicNames struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Names         []string               `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
@@ -854,7 +986,7 @@ type TopicNames struct {
 
 func (x *TopicNames) Reset() {
 	*x = TopicNames{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[11]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -866,7 +998,7 @@ func (x *TopicNames) String() string {
 func (*TopicNames) ProtoMessage() {}
 
 func (x *TopicNames) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[11]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -879,7 +1011,7 @@ func (x *TopicNames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicNames.ProtoReflect.Descriptor instead.
 func (*TopicNames) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{11}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *TopicNames) GetNames() []string {
@@ -898,7 +1030,7 @@ type PartitionList struct {
 
 func (x *PartitionList) Reset() {
 	*x = PartitionList{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[12]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -910,7 +1042,7 @@ func (x *PartitionList) String() string {
 func (*PartitionList) ProtoMessage() {}
 
 func (x *PartitionList) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[12]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -923,7 +1055,7 @@ func (x *PartitionList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionList.ProtoReflect.Descriptor instead.
 func (*PartitionList) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{12}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *PartitionList) GetTopics() []*TopicPartitions {
@@ -946,7 +1078,7 @@ type Resolution struct {
 
 func (x *Resolution) Reset() {
 	*x = Resolution{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[13]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -958,7 +1090,7 @@ func (x *Resolution) String() string {
 func (*Resolution) ProtoMessage() {}
 
 func (x *Resolution) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[13]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -971,7 +1103,7 @@ func (x *Resolution) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resolution.ProtoReflect.Descriptor instead.
 func (*Resolution) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{13}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Resolution) GetSubscription() uint64 {
@@ -1013,7 +1145,7 @@ type Topic struct {
 
 func (x *Topic) Reset() {
 	*x = Topic{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[14]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1025,7 +1157,7 @@ func (x *Topic) String() string {
 func (*Topic) ProtoMessage() {}
 
 func (x *Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[14]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1038,7 +1170,7 @@ func (x *Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Topic.ProtoReflect.Descriptor instead.
 func (*Topic) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{14}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Topic) GetName() string {
@@ -1071,7 +1203,7 @@ type Leave struct {
 
 func (x *Leave) Reset() {
 	*x = Leave{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[15]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1083,7 +1215,7 @@ func (x *Leave) String() string {
 func (*Leave) ProtoMessage() {}
 
 func (x *Leave) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[15]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1096,7 +1228,7 @@ func (x *Leave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Leave.ProtoReflect.Descriptor instead.
 func (*Leave) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{15}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Leave) GetMembers() []*Caller {
@@ -1121,7 +1253,7 @@ type Commit struct {
 
 func (x *Commit) Reset() {
 	*x = Commit{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[16]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1133,7 +1265,7 @@ func (x *Commit) String() string {
 func (*Commit) ProtoMessage() {}
 
 func (x *Commit) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[16]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1146,7 +1278,7 @@ func (x *Commit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commit.ProtoReflect.Descriptor instead.
 func (*Commit) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{16}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Commit) GetCaller() *Caller {
@@ -1196,7 +1328,7 @@ type Mark struct {
 
 func (x *Mark) Reset() {
 	*x = Mark{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[17]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1208,7 +1340,7 @@ func (x *Mark) String() string {
 func (*Mark) ProtoMessage() {}
 
 func (x *Mark) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[17]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1221,7 +1353,7 @@ func (x *Mark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mark.ProtoReflect.Descriptor instead.
 func (*Mark) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{17}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Mark) GetRenewedMs() int64 {
@@ -1253,7 +1385,7 @@ type CheckCommit struct {
 
 func (x *CheckCommit) Reset() {
 	*x = CheckCommit{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[18]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1265,7 +1397,7 @@ func (x *CheckCommit) String() string {
 func (*CheckCommit) ProtoMessage() {}
 
 func (x *CheckCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[18]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1278,7 +1410,7 @@ func (x *CheckCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckCommit.ProtoReflect.Descriptor instead.
 func (*CheckCommit) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{18}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CheckCommit) GetCaller() *Caller {
@@ -1329,7 +1461,7 @@ type TransactionalOffsets struct {
 
 func (x *TransactionalOffsets) Reset() {
 	*x = TransactionalOffsets{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[19]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1341,7 +1473,7 @@ func (x *TransactionalOffsets) String() string {
 func (*TransactionalOffsets) ProtoMessage() {}
 
 func (x *TransactionalOffsets) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[19]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1354,7 +1486,7 @@ func (x *TransactionalOffsets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactionalOffsets.ProtoReflect.Descriptor instead.
 func (*TransactionalOffsets) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{19}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *TransactionalOffsets) GetTopics() []*TopicOffsets {
@@ -1393,7 +1525,7 @@ type ReadOffsets struct {
 
 func (x *ReadOffsets) Reset() {
 	*x = ReadOffsets{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[20]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1405,7 +1537,7 @@ func (x *ReadOffsets) String() string {
 func (*ReadOffsets) ProtoMessage() {}
 
 func (x *ReadOffsets) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[20]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1418,7 +1550,7 @@ func (x *ReadOffsets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadOffsets.ProtoReflect.Descriptor instead.
 func (*ReadOffsets) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{20}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ReadOffsets) GetTopics() []string {
@@ -1453,7 +1585,7 @@ type ForgetTopic struct {
 
 func (x *ForgetTopic) Reset() {
 	*x = ForgetTopic{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[21]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1465,7 +1597,7 @@ func (x *ForgetTopic) String() string {
 func (*ForgetTopic) ProtoMessage() {}
 
 func (x *ForgetTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[21]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1478,7 +1610,7 @@ func (x *ForgetTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetTopic.ProtoReflect.Descriptor instead.
 func (*ForgetTopic) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{21}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ForgetTopic) GetTopic() string {
@@ -1506,7 +1638,7 @@ type DeleteOffsets struct {
 
 func (x *DeleteOffsets) Reset() {
 	*x = DeleteOffsets{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[22]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1518,7 +1650,7 @@ func (x *DeleteOffsets) String() string {
 func (*DeleteOffsets) ProtoMessage() {}
 
 func (x *DeleteOffsets) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[22]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1531,7 +1663,7 @@ func (x *DeleteOffsets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOffsets.ProtoReflect.Descriptor instead.
 func (*DeleteOffsets) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{22}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *DeleteOffsets) GetTopics() []*TopicPartitions {
@@ -1559,7 +1691,7 @@ type TopicPartitions struct {
 
 func (x *TopicPartitions) Reset() {
 	*x = TopicPartitions{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[23]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1571,7 +1703,7 @@ func (x *TopicPartitions) String() string {
 func (*TopicPartitions) ProtoMessage() {}
 
 func (x *TopicPartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[23]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1584,7 +1716,7 @@ func (x *TopicPartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicPartitions.ProtoReflect.Descriptor instead.
 func (*TopicPartitions) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{23}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *TopicPartitions) GetTopic() string {
@@ -1617,7 +1749,7 @@ type Describe struct {
 
 func (x *Describe) Reset() {
 	*x = Describe{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[24]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1629,7 +1761,7 @@ func (x *Describe) String() string {
 func (*Describe) ProtoMessage() {}
 
 func (x *Describe) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[24]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1642,7 +1774,7 @@ func (x *Describe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Describe.ProtoReflect.Descriptor instead.
 func (*Describe) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{24}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Describe) GetWithMembers() bool {
@@ -1653,15 +1785,17 @@ func (x *Describe) GetWithMembers() bool {
 }
 
 type Delete struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	HasWaited     bool                   `protobuf:"varint,1,opt,name=has_waited,json=hasWaited,proto3" json:"has_waited,omitempty"` // as in Commit
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	HasWaited bool                   `protobuf:"varint,1,opt,name=has_waited,json=hasWaited,proto3" json:"has_waited,omitempty"` // as in Commit
+	// The delivery state is gone. Only a share group asks for that.
+	HasNoQueue    bool `protobuf:"varint,2,opt,name=has_no_queue,json=hasNoQueue,proto3" json:"has_no_queue,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Delete) Reset() {
 	*x = Delete{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[25]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1673,7 +1807,7 @@ func (x *Delete) String() string {
 func (*Delete) ProtoMessage() {}
 
 func (x *Delete) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[25]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1686,12 +1820,19 @@ func (x *Delete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delete.ProtoReflect.Descriptor instead.
 func (*Delete) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{25}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Delete) GetHasWaited() bool {
 	if x != nil {
 		return x.HasWaited
+	}
+	return false
+}
+
+func (x *Delete) GetHasNoQueue() bool {
+	if x != nil {
+		return x.HasNoQueue
 	}
 	return false
 }
@@ -1706,7 +1847,7 @@ type DropIdle struct {
 
 func (x *DropIdle) Reset() {
 	*x = DropIdle{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[26]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1718,7 +1859,7 @@ func (x *DropIdle) String() string {
 func (*DropIdle) ProtoMessage() {}
 
 func (x *DropIdle) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[26]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1731,7 +1872,7 @@ func (x *DropIdle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropIdle.ProtoReflect.Descriptor instead.
 func (*DropIdle) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{26}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *DropIdle) GetIdleSinceMs() int64 {
@@ -1751,7 +1892,7 @@ type Expire struct {
 
 func (x *Expire) Reset() {
 	*x = Expire{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[27]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1763,7 +1904,7 @@ func (x *Expire) String() string {
 func (*Expire) ProtoMessage() {}
 
 func (x *Expire) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[27]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1776,7 +1917,7 @@ func (x *Expire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Expire.ProtoReflect.Descriptor instead.
 func (*Expire) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{27}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Expire) GetMember() string {
@@ -1795,7 +1936,7 @@ type PhaseOver struct {
 
 func (x *PhaseOver) Reset() {
 	*x = PhaseOver{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[28]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1807,7 +1948,7 @@ func (x *PhaseOver) String() string {
 func (*PhaseOver) ProtoMessage() {}
 
 func (x *PhaseOver) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[28]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1820,7 +1961,7 @@ func (x *PhaseOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PhaseOver.ProtoReflect.Descriptor instead.
 func (*PhaseOver) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{28}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{30}
 }
 
 type RetentionOver struct {
@@ -1831,7 +1972,7 @@ type RetentionOver struct {
 
 func (x *RetentionOver) Reset() {
 	*x = RetentionOver{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[29]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1843,7 +1984,7 @@ func (x *RetentionOver) String() string {
 func (*RetentionOver) ProtoMessage() {}
 
 func (x *RetentionOver) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[29]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1856,7 +1997,7 @@ func (x *RetentionOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionOver.ProtoReflect.Descriptor instead.
 func (*RetentionOver) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{29}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{31}
 }
 
 // Answer is the answer to every message.
@@ -1892,14 +2033,16 @@ type Answer struct {
 	// For a CheckCommit: that of the Mark.
 	PlainCommits uint64 `protobuf:"varint,21,opt,name=plain_commits,json=plainCommits,proto3" json:"plain_commits,omitempty"`
 	// For ReadTrends, with next.
-	Trends        []*Trend `protobuf:"bytes,22,rep,name=trends,proto3" json:"trends,omitempty"`
+	Trends []*Trend `protobuf:"bytes,22,rep,name=trends,proto3" json:"trends,omitempty"`
+	// For a Describe of a share group. It has its members only if they were asked for.
+	ShareGroup    *Group `protobuf:"bytes,23,opt,name=share_group,json=shareGroup,proto3" json:"share_group,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[30]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1911,7 +2054,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[30]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1924,7 +2067,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{30}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Answer) GetCode() int32 {
@@ -2081,6 +2224,13 @@ func (x *Answer) GetTrends() []*Trend {
 	return nil
 }
 
+func (x *Answer) GetShareGroup() *Group {
+	if x != nil {
+		return x.ShareGroup
+	}
+	return nil
+}
+
 type MemberView struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -2095,7 +2245,7 @@ type MemberView struct {
 
 func (x *MemberView) Reset() {
 	*x = MemberView{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[31]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2107,7 +2257,7 @@ func (x *MemberView) String() string {
 func (*MemberView) ProtoMessage() {}
 
 func (x *MemberView) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[31]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2120,7 +2270,7 @@ func (x *MemberView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberView.ProtoReflect.Descriptor instead.
 func (*MemberView) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{31}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *MemberView) GetId() string {
@@ -2178,7 +2328,7 @@ type Admit struct {
 
 func (x *Admit) Reset() {
 	*x = Admit{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[32]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2190,7 +2340,7 @@ func (x *Admit) String() string {
 func (*Admit) ProtoMessage() {}
 
 func (x *Admit) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[32]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2203,7 +2353,7 @@ func (x *Admit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Admit.ProtoReflect.Descriptor instead.
 func (*Admit) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{32}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Admit) GetGroup() string {
@@ -2245,7 +2395,7 @@ type Renew struct {
 
 func (x *Renew) Reset() {
 	*x = Renew{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[33]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2257,7 +2407,7 @@ func (x *Renew) String() string {
 func (*Renew) ProtoMessage() {}
 
 func (x *Renew) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[33]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2270,7 +2420,7 @@ func (x *Renew) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Renew.ProtoReflect.Descriptor instead.
 func (*Renew) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{33}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Renew) GetGroup() string {
@@ -2300,7 +2450,7 @@ type ReadTrends struct {
 
 func (x *ReadTrends) Reset() {
 	*x = ReadTrends{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[34]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2312,7 +2462,7 @@ func (x *ReadTrends) String() string {
 func (*ReadTrends) ProtoMessage() {}
 
 func (x *ReadTrends) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[34]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2325,7 +2475,7 @@ func (x *ReadTrends) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadTrends.ProtoReflect.Descriptor instead.
 func (*ReadTrends) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{34}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ReadTrends) GetGroup() string {
@@ -2360,7 +2510,7 @@ type Trend struct {
 
 func (x *Trend) Reset() {
 	*x = Trend{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[35]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2372,7 +2522,7 @@ func (x *Trend) String() string {
 func (*Trend) ProtoMessage() {}
 
 func (x *Trend) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[35]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2385,7 +2535,7 @@ func (x *Trend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trend.ProtoReflect.Descriptor instead.
 func (*Trend) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{35}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Trend) GetGroup() string {
@@ -2440,7 +2590,7 @@ type LagSample struct {
 
 func (x *LagSample) Reset() {
 	*x = LagSample{}
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[36]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2452,7 +2602,7 @@ func (x *LagSample) String() string {
 func (*LagSample) ProtoMessage() {}
 
 func (x *LagSample) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[36]
+	mi := &file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2465,7 +2615,7 @@ func (x *LagSample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LagSample.ProtoReflect.Descriptor instead.
 func (*LagSample) Descriptor() ([]byte, []int) {
-	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{36}
+	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *LagSample) GetAtMs() int64 {
@@ -2561,7 +2711,18 @@ const file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\r_rebalance_msB\n" +
 	"\n" +
 	"\b_patternB\v\n" +
-	"\t_assignor\"\"\n" +
+	"\t_assignor\"\xcd\x01\n" +
+	"\x0eShareHeartbeat\x125\n" +
+	"\x06caller\x18\x01 \x01(\v2\x1d.rivven.kafkagroups.v1.CallerR\x06caller\x127\n" +
+	"\x05names\x18\x02 \x01(\v2!.rivven.kafkagroups.v1.TopicNamesR\x05names\x125\n" +
+	"\x06member\x18\x03 \x01(\v2\x1d.rivven.kafkagroups.v1.MemberR\x06member\x12\x14\n" +
+	"\x05owner\x18\x04 \x01(\tR\x05owner\"a\n" +
+	"\tOpenShare\x12\x1d\n" +
+	"\n" +
+	"may_create\x18\x01 \x01(\bR\tmayCreate\x12\x14\n" +
+	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x1f\n" +
+	"\vneeds_empty\x18\x03 \x01(\bR\n" +
+	"needsEmpty\"\"\n" +
 	"\n" +
 	"TopicNames\x12\x14\n" +
 	"\x05names\x18\x01 \x03(\tR\x05names\"O\n" +
@@ -2624,16 +2785,18 @@ const file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"partitions\x12\x19\n" +
 	"\btopic_id\x18\x03 \x01(\tR\atopicId\"-\n" +
 	"\bDescribe\x12!\n" +
-	"\fwith_members\x18\x01 \x01(\bR\vwithMembers\"'\n" +
+	"\fwith_members\x18\x01 \x01(\bR\vwithMembers\"I\n" +
 	"\x06Delete\x12\x1d\n" +
 	"\n" +
-	"has_waited\x18\x01 \x01(\bR\thasWaited\".\n" +
+	"has_waited\x18\x01 \x01(\bR\thasWaited\x12 \n" +
+	"\fhas_no_queue\x18\x02 \x01(\bR\n" +
+	"hasNoQueue\".\n" +
 	"\bDropIdle\x12\"\n" +
 	"\ridle_since_ms\x18\x01 \x01(\x03R\vidleSinceMs\" \n" +
 	"\x06Expire\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\tR\x06member\"\v\n" +
 	"\tPhaseOver\"\x0f\n" +
-	"\rRetentionOver\"\xf4\x06\n" +
+	"\rRetentionOver\"\xb3\a\n" +
 	"\x06Answer\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x122\n" +
 	"\x05phase\x18\x02 \x01(\x0e2\x1c.rivven.kafkagroups.v1.PhaseR\x05phase\x12\x1e\n" +
@@ -2662,7 +2825,9 @@ const file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDesc = "" +
 	"\x0econsumer_group\x18\x13 \x01(\v2\x1c.rivven.kafkagroups.v1.GroupR\rconsumerGroup\x12\x1b\n" +
 	"\tis_marked\x18\x14 \x01(\bR\bisMarked\x12#\n" +
 	"\rplain_commits\x18\x15 \x01(\x04R\fplainCommits\x124\n" +
-	"\x06trends\x18\x16 \x03(\v2\x1c.rivven.kafkagroups.v1.TrendR\x06trends\"\xa0\x01\n" +
+	"\x06trends\x18\x16 \x03(\v2\x1c.rivven.kafkagroups.v1.TrendR\x06trends\x12=\n" +
+	"\vshare_group\x18\x17 \x01(\v2\x1c.rivven.kafkagroups.v1.GroupR\n" +
+	"shareGroup\"\xa0\x01\n" +
 	"\n" +
 	"MemberView\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
@@ -2709,7 +2874,7 @@ func file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescGZIP() []
 	return file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDescData
 }
 
-var file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
+var file_node_internal_kafka_kafkagroups_groupspb_groups_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
 var file_node_internal_kafka_kafkagroups_groupspb_groups_proto_goTypes = []any{
 	(*Metadata)(nil),             // 0: rivven.kafkagroups.v1.Metadata
 	(*Assignment)(nil),           // 1: rivven.kafkagroups.v1.Assignment
@@ -2722,72 +2887,78 @@ var file_node_internal_kafka_kafkagroups_groupspb_groups_proto_goTypes = []any{
 	(*Sync)(nil),                 // 8: rivven.kafkagroups.v1.Sync
 	(*Heartbeat)(nil),            // 9: rivven.kafkagroups.v1.Heartbeat
 	(*ConsumerHeartbeat)(nil),    // 10: rivven.kafkagroups.v1.ConsumerHeartbeat
-	(*TopicNames)(nil),           // 11: rivven.kafkagroups.v1.TopicNames
-	(*PartitionList)(nil),        // 12: rivven.kafkagroups.v1.PartitionList
-	(*Resolution)(nil),           // 13: rivven.kafkagroups.v1.Resolution
-	(*Topic)(nil),                // 14: rivven.kafkagroups.v1.Topic
-	(*Leave)(nil),                // 15: rivven.kafkagroups.v1.Leave
-	(*Commit)(nil),               // 16: rivven.kafkagroups.v1.Commit
-	(*Mark)(nil),                 // 17: rivven.kafkagroups.v1.Mark
-	(*CheckCommit)(nil),          // 18: rivven.kafkagroups.v1.CheckCommit
-	(*TransactionalOffsets)(nil), // 19: rivven.kafkagroups.v1.TransactionalOffsets
-	(*ReadOffsets)(nil),          // 20: rivven.kafkagroups.v1.ReadOffsets
-	(*ForgetTopic)(nil),          // 21: rivven.kafkagroups.v1.ForgetTopic
-	(*DeleteOffsets)(nil),        // 22: rivven.kafkagroups.v1.DeleteOffsets
-	(*TopicPartitions)(nil),      // 23: rivven.kafkagroups.v1.TopicPartitions
-	(*Describe)(nil),             // 24: rivven.kafkagroups.v1.Describe
-	(*Delete)(nil),               // 25: rivven.kafkagroups.v1.Delete
-	(*DropIdle)(nil),             // 26: rivven.kafkagroups.v1.DropIdle
-	(*Expire)(nil),               // 27: rivven.kafkagroups.v1.Expire
-	(*PhaseOver)(nil),            // 28: rivven.kafkagroups.v1.PhaseOver
-	(*RetentionOver)(nil),        // 29: rivven.kafkagroups.v1.RetentionOver
-	(*Answer)(nil),               // 30: rivven.kafkagroups.v1.Answer
-	(*MemberView)(nil),           // 31: rivven.kafkagroups.v1.MemberView
-	(*Admit)(nil),                // 32: rivven.kafkagroups.v1.Admit
-	(*Renew)(nil),                // 33: rivven.kafkagroups.v1.Renew
-	(*ReadTrends)(nil),           // 34: rivven.kafkagroups.v1.ReadTrends
-	(*Trend)(nil),                // 35: rivven.kafkagroups.v1.Trend
-	(*LagSample)(nil),            // 36: rivven.kafkagroups.v1.LagSample
-	(*Member)(nil),               // 37: rivven.kafkagroups.v1.Member
-	(Phase)(0),                   // 38: rivven.kafkagroups.v1.Phase
-	(*Subscription)(nil),         // 39: rivven.kafkagroups.v1.Subscription
-	(*Group)(nil),                // 40: rivven.kafkagroups.v1.Group
+	(*ShareHeartbeat)(nil),       // 11: rivven.kafkagroups.v1.ShareHeartbeat
+	(*OpenShare)(nil),            // 12: rivven.kafkagroups.v1.OpenShare
+	(*TopicNames)(nil),           // 13: rivven.kafkagroups.v1.TopicNames
+	(*PartitionList)(nil),        // 14: rivven.kafkagroups.v1.PartitionList
+	(*Resolution)(nil),           // 15: rivven.kafkagroups.v1.Resolution
+	(*Topic)(nil),                // 16: rivven.kafkagroups.v1.Topic
+	(*Leave)(nil),                // 17: rivven.kafkagroups.v1.Leave
+	(*Commit)(nil),               // 18: rivven.kafkagroups.v1.Commit
+	(*Mark)(nil),                 // 19: rivven.kafkagroups.v1.Mark
+	(*CheckCommit)(nil),          // 20: rivven.kafkagroups.v1.CheckCommit
+	(*TransactionalOffsets)(nil), // 21: rivven.kafkagroups.v1.TransactionalOffsets
+	(*ReadOffsets)(nil),          // 22: rivven.kafkagroups.v1.ReadOffsets
+	(*ForgetTopic)(nil),          // 23: rivven.kafkagroups.v1.ForgetTopic
+	(*DeleteOffsets)(nil),        // 24: rivven.kafkagroups.v1.DeleteOffsets
+	(*TopicPartitions)(nil),      // 25: rivven.kafkagroups.v1.TopicPartitions
+	(*Describe)(nil),             // 26: rivven.kafkagroups.v1.Describe
+	(*Delete)(nil),               // 27: rivven.kafkagroups.v1.Delete
+	(*DropIdle)(nil),             // 28: rivven.kafkagroups.v1.DropIdle
+	(*Expire)(nil),               // 29: rivven.kafkagroups.v1.Expire
+	(*PhaseOver)(nil),            // 30: rivven.kafkagroups.v1.PhaseOver
+	(*RetentionOver)(nil),        // 31: rivven.kafkagroups.v1.RetentionOver
+	(*Answer)(nil),               // 32: rivven.kafkagroups.v1.Answer
+	(*MemberView)(nil),           // 33: rivven.kafkagroups.v1.MemberView
+	(*Admit)(nil),                // 34: rivven.kafkagroups.v1.Admit
+	(*Renew)(nil),                // 35: rivven.kafkagroups.v1.Renew
+	(*ReadTrends)(nil),           // 36: rivven.kafkagroups.v1.ReadTrends
+	(*Trend)(nil),                // 37: rivven.kafkagroups.v1.Trend
+	(*LagSample)(nil),            // 38: rivven.kafkagroups.v1.LagSample
+	(*Member)(nil),               // 39: rivven.kafkagroups.v1.Member
+	(Phase)(0),                   // 40: rivven.kafkagroups.v1.Phase
+	(*Subscription)(nil),         // 41: rivven.kafkagroups.v1.Subscription
+	(*Group)(nil),                // 42: rivven.kafkagroups.v1.Group
 }
 var file_node_internal_kafka_kafkagroups_groupspb_groups_proto_depIdxs = []int32{
 	3,  // 0: rivven.kafkagroups.v1.StoredOffset.order:type_name -> rivven.kafkagroups.v1.Order
 	5,  // 1: rivven.kafkagroups.v1.TopicOffsets.offsets:type_name -> rivven.kafkagroups.v1.Offset
 	3,  // 2: rivven.kafkagroups.v1.Offset.order:type_name -> rivven.kafkagroups.v1.Order
-	37, // 3: rivven.kafkagroups.v1.Join.member:type_name -> rivven.kafkagroups.v1.Member
+	39, // 3: rivven.kafkagroups.v1.Join.member:type_name -> rivven.kafkagroups.v1.Member
 	0,  // 4: rivven.kafkagroups.v1.Join.metadata:type_name -> rivven.kafkagroups.v1.Metadata
 	6,  // 5: rivven.kafkagroups.v1.Sync.caller:type_name -> rivven.kafkagroups.v1.Caller
 	1,  // 6: rivven.kafkagroups.v1.Sync.assignments:type_name -> rivven.kafkagroups.v1.Assignment
 	6,  // 7: rivven.kafkagroups.v1.Heartbeat.caller:type_name -> rivven.kafkagroups.v1.Caller
 	6,  // 8: rivven.kafkagroups.v1.ConsumerHeartbeat.caller:type_name -> rivven.kafkagroups.v1.Caller
-	11, // 9: rivven.kafkagroups.v1.ConsumerHeartbeat.names:type_name -> rivven.kafkagroups.v1.TopicNames
-	12, // 10: rivven.kafkagroups.v1.ConsumerHeartbeat.owned:type_name -> rivven.kafkagroups.v1.PartitionList
-	13, // 11: rivven.kafkagroups.v1.ConsumerHeartbeat.resolution:type_name -> rivven.kafkagroups.v1.Resolution
-	23, // 12: rivven.kafkagroups.v1.PartitionList.topics:type_name -> rivven.kafkagroups.v1.TopicPartitions
-	14, // 13: rivven.kafkagroups.v1.Resolution.topics:type_name -> rivven.kafkagroups.v1.Topic
-	6,  // 14: rivven.kafkagroups.v1.Leave.members:type_name -> rivven.kafkagroups.v1.Caller
-	6,  // 15: rivven.kafkagroups.v1.Commit.caller:type_name -> rivven.kafkagroups.v1.Caller
-	4,  // 16: rivven.kafkagroups.v1.Commit.topics:type_name -> rivven.kafkagroups.v1.TopicOffsets
-	6,  // 17: rivven.kafkagroups.v1.CheckCommit.caller:type_name -> rivven.kafkagroups.v1.Caller
-	4,  // 18: rivven.kafkagroups.v1.CheckCommit.topics:type_name -> rivven.kafkagroups.v1.TopicOffsets
-	4,  // 19: rivven.kafkagroups.v1.TransactionalOffsets.topics:type_name -> rivven.kafkagroups.v1.TopicOffsets
-	23, // 20: rivven.kafkagroups.v1.DeleteOffsets.topics:type_name -> rivven.kafkagroups.v1.TopicPartitions
-	38, // 21: rivven.kafkagroups.v1.Answer.phase:type_name -> rivven.kafkagroups.v1.Phase
-	31, // 22: rivven.kafkagroups.v1.Answer.members:type_name -> rivven.kafkagroups.v1.MemberView
-	4,  // 23: rivven.kafkagroups.v1.Answer.topics:type_name -> rivven.kafkagroups.v1.TopicOffsets
-	39, // 24: rivven.kafkagroups.v1.Answer.subscription:type_name -> rivven.kafkagroups.v1.Subscription
-	23, // 25: rivven.kafkagroups.v1.Answer.assigned:type_name -> rivven.kafkagroups.v1.TopicPartitions
-	40, // 26: rivven.kafkagroups.v1.Answer.consumer_group:type_name -> rivven.kafkagroups.v1.Group
-	35, // 27: rivven.kafkagroups.v1.Answer.trends:type_name -> rivven.kafkagroups.v1.Trend
-	36, // 28: rivven.kafkagroups.v1.Trend.samples:type_name -> rivven.kafkagroups.v1.LagSample
-	29, // [29:29] is the sub-list for method output_type
-	29, // [29:29] is the sub-list for method input_type
-	29, // [29:29] is the sub-list for extension type_name
-	29, // [29:29] is the sub-list for extension extendee
-	0,  // [0:29] is the sub-list for field type_name
+	13, // 9: rivven.kafkagroups.v1.ConsumerHeartbeat.names:type_name -> rivven.kafkagroups.v1.TopicNames
+	14, // 10: rivven.kafkagroups.v1.ConsumerHeartbeat.owned:type_name -> rivven.kafkagroups.v1.PartitionList
+	15, // 11: rivven.kafkagroups.v1.ConsumerHeartbeat.resolution:type_name -> rivven.kafkagroups.v1.Resolution
+	6,  // 12: rivven.kafkagroups.v1.ShareHeartbeat.caller:type_name -> rivven.kafkagroups.v1.Caller
+	13, // 13: rivven.kafkagroups.v1.ShareHeartbeat.names:type_name -> rivven.kafkagroups.v1.TopicNames
+	39, // 14: rivven.kafkagroups.v1.ShareHeartbeat.member:type_name -> rivven.kafkagroups.v1.Member
+	25, // 15: rivven.kafkagroups.v1.PartitionList.topics:type_name -> rivven.kafkagroups.v1.TopicPartitions
+	16, // 16: rivven.kafkagroups.v1.Resolution.topics:type_name -> rivven.kafkagroups.v1.Topic
+	6,  // 17: rivven.kafkagroups.v1.Leave.members:type_name -> rivven.kafkagroups.v1.Caller
+	6,  // 18: rivven.kafkagroups.v1.Commit.caller:type_name -> rivven.kafkagroups.v1.Caller
+	4,  // 19: rivven.kafkagroups.v1.Commit.topics:type_name -> rivven.kafkagroups.v1.TopicOffsets
+	6,  // 20: rivven.kafkagroups.v1.CheckCommit.caller:type_name -> rivven.kafkagroups.v1.Caller
+	4,  // 21: rivven.kafkagroups.v1.CheckCommit.topics:type_name -> rivven.kafkagroups.v1.TopicOffsets
+	4,  // 22: rivven.kafkagroups.v1.TransactionalOffsets.topics:type_name -> rivven.kafkagroups.v1.TopicOffsets
+	25, // 23: rivven.kafkagroups.v1.DeleteOffsets.topics:type_name -> rivven.kafkagroups.v1.TopicPartitions
+	40, // 24: rivven.kafkagroups.v1.Answer.phase:type_name -> rivven.kafkagroups.v1.Phase
+	33, // 25: rivven.kafkagroups.v1.Answer.members:type_name -> rivven.kafkagroups.v1.MemberView
+	4,  // 26: rivven.kafkagroups.v1.Answer.topics:type_name -> rivven.kafkagroups.v1.TopicOffsets
+	41, // 27: rivven.kafkagroups.v1.Answer.subscription:type_name -> rivven.kafkagroups.v1.Subscription
+	25, // 28: rivven.kafkagroups.v1.Answer.assigned:type_name -> rivven.kafkagroups.v1.TopicPartitions
+	42, // 29: rivven.kafkagroups.v1.Answer.consumer_group:type_name -> rivven.kafkagroups.v1.Group
+	37, // 30: rivven.kafkagroups.v1.Answer.trends:type_name -> rivven.kafkagroups.v1.Trend
+	42, // 31: rivven.kafkagroups.v1.Answer.share_group:type_name -> rivven.kafkagroups.v1.Group
+	38, // 32: rivven.kafkagroups.v1.Trend.samples:type_name -> rivven.kafkagroups.v1.LagSample
+	33, // [33:33] is the sub-list for method output_type
+	33, // [33:33] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_node_internal_kafka_kafkagroups_groupspb_groups_proto_init() }
@@ -2803,7 +2974,7 @@ func file_node_internal_kafka_kafkagroups_groupspb_groups_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDesc), len(file_node_internal_kafka_kafkagroups_groupspb_groups_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   37,
+			NumMessages:   39,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

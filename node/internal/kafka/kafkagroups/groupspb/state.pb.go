@@ -78,7 +78,7 @@ func (Phase) EnumDescriptor() ([]byte, []int) {
 // Group is the state of a key. Each change encodes it as a whole, so all that is large is in items.
 type Group struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The version of the format: 2, or 1 in a group without seats and Mark from an earlier release. It is 0 while the group doesn't exist.
+	// The version of the format: 2, or 1 in a group without seats and Mark from an earlier release. A share group has 3. It is 0 while the group doesn't exist.
 	Format       uint32 `protobuf:"varint,1,opt,name=format,proto3" json:"format,omitempty"`
 	Phase        Phase  `protobuf:"varint,2,opt,name=phase,proto3,enum=rivven.kafkagroups.v1.Phase" json:"phase,omitempty"`
 	Generation   int32  `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
@@ -102,7 +102,9 @@ type Group struct {
 	// The Caller.known_loss of the member that has found the group empty. It needs feature level 13.
 	KnownLoss uint64 `protobuf:"varint,14,opt,name=known_loss,json=knownLoss,proto3" json:"known_loss,omitempty"`
 	// When the group's retention ended, in Unix milliseconds, or 0 if it has been used since. Older versions ignore it.
-	IdleSinceMs   int64 `protobuf:"varint,15,opt,name=idle_since_ms,json=idleSinceMs,proto3" json:"idle_since_ms,omitempty"`
+	IdleSinceMs int64 `protobuf:"varint,15,opt,name=idle_since_ms,json=idleSinceMs,proto3" json:"idle_since_ms,omitempty"`
+	// It is a share group (KIP-932) until it is deleted. That needs feature level 14.
+	IsShare       bool `protobuf:"varint,16,opt,name=is_share,json=isShare,proto3" json:"is_share,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -240,6 +242,13 @@ func (x *Group) GetIdleSinceMs() int64 {
 		return x.IdleSinceMs
 	}
 	return 0
+}
+
+func (x *Group) GetIsShare() bool {
+	if x != nil {
+		return x.IsShare
+	}
+	return false
 }
 
 // Subscription says which topics some members want.
@@ -465,7 +474,10 @@ type Member struct {
 	PreviousEpoch int32 `protobuf:"varint,15,opt,name=previous_epoch,json=previousEpoch,proto3" json:"previous_epoch,omitempty"`
 	JoinEpoch     int32 `protobuf:"varint,16,opt,name=join_epoch,json=joinEpoch,proto3" json:"join_epoch,omitempty"`
 	// When it is removed unless it has given up the partitions that it is revoking. It is 0 if there are none.
-	RevokeByMs    int64 `protobuf:"varint,17,opt,name=revoke_by_ms,json=revokeByMs,proto3" json:"revoke_by_ms,omitempty"`
+	RevokeByMs int64 `protobuf:"varint,17,opt,name=revoke_by_ms,json=revokeByMs,proto3" json:"revoke_by_ms,omitempty"`
+	// Only members of share groups have these. They also have an epoch, but no seat.
+	HeartbeatMs   int32  `protobuf:"varint,18,opt,name=heartbeat_ms,json=heartbeatMs,proto3" json:"heartbeat_ms,omitempty"`
+	Rack          string `protobuf:"bytes,19,opt,name=rack,proto3" json:"rack,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -619,6 +631,20 @@ func (x *Member) GetRevokeByMs() int64 {
 	return 0
 }
 
+func (x *Member) GetHeartbeatMs() int32 {
+	if x != nil {
+		return x.HeartbeatMs
+	}
+	return 0
+}
+
+func (x *Member) GetRack() string {
+	if x != nil {
+		return x.Rack
+	}
+	return ""
+}
+
 type Invitation struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -675,7 +701,7 @@ var File_node_internal_kafka_kafkagroups_groupspb_state_proto protoreflect.FileD
 
 const file_node_internal_kafka_kafkagroups_groupspb_state_proto_rawDesc = "" +
 	"\n" +
-	"4node/internal/kafka/kafkagroups/groupspb/state.proto\x12\x15rivven.kafkagroups.v1\"\xdd\x04\n" +
+	"4node/internal/kafka/kafkagroups/groupspb/state.proto\x12\x15rivven.kafkagroups.v1\"\xf8\x04\n" +
 	"\x05Group\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x122\n" +
 	"\x05phase\x18\x02 \x01(\x0e2\x1c.rivven.kafkagroups.v1.PhaseR\x05phase\x12\x1e\n" +
@@ -696,7 +722,8 @@ const file_node_internal_kafka_kafkagroups_groupspb_state_proto_rawDesc = "" +
 	"\x06tables\x18\r \x03(\v2\x1c.rivven.kafkagroups.v1.TableR\x06tables\x12\x1d\n" +
 	"\n" +
 	"known_loss\x18\x0e \x01(\x04R\tknownLoss\x12\"\n" +
-	"\ridle_since_ms\x18\x0f \x01(\x03R\vidleSinceMs\"\xc8\x01\n" +
+	"\ridle_since_ms\x18\x0f \x01(\x03R\vidleSinceMs\x12\x19\n" +
+	"\bis_share\x18\x10 \x01(\bR\aisShare\"\xc8\x01\n" +
 	"\fSubscription\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +
 	"\x05names\x18\x02 \x03(\tR\x05names\x12\x18\n" +
@@ -714,7 +741,7 @@ const file_node_internal_kafka_kafkagroups_groupspb_state_proto_rawDesc = "" +
 	"\x06holder\x18\x05 \x03(\x05R\x06holder\x12\x14\n" +
 	"\x05since\x18\x06 \x03(\x05R\x05since\x12\x1f\n" +
 	"\vis_revoking\x18\a \x03(\bR\n" +
-	"isRevoking\"\xeb\x03\n" +
+	"isRevoking\"\xa2\x04\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\binstance\x18\x02 \x01(\tR\binstance\x12\x16\n" +
@@ -739,7 +766,9 @@ const file_node_internal_kafka_kafkagroups_groupspb_state_proto_rawDesc = "" +
 	"\n" +
 	"join_epoch\x18\x10 \x01(\x05R\tjoinEpoch\x12 \n" +
 	"\frevoke_by_ms\x18\x11 \x01(\x03R\n" +
-	"revokeByMs\"7\n" +
+	"revokeByMs\x12!\n" +
+	"\fheartbeat_ms\x18\x12 \x01(\x05R\vheartbeatMs\x12\x12\n" +
+	"\x04rack\x18\x13 \x01(\tR\x04rack\"7\n" +
 	"\n" +
 	"Invitation\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x19\n" +

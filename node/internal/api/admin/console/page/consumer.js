@@ -1,9 +1,10 @@
-// The page of one of the app's consumers.
+// The page of one of the app's consumers or queues.
 
 import { h } from "./dom.js";
 import { count, sentence } from "./format.js";
 import { lagText, pageOf, skipPager } from "./lists.js";
 import { cards, dotted, empty, fact, link, section, shown, time, title } from "./parts.js";
+import { queuePartitions, queueSummary } from "./queue.js";
 import { readPath } from "./reads.js";
 import { groupsUrl, topicUrl } from "./routes.js";
 import { nodeName } from "./state.js";
@@ -23,9 +24,10 @@ function row(p) {
 }
 
 // content shows the failing partitions first.
-function content(consumer) {
+function content(consumer, now) {
   const { partitions = [], problem, failing } = consumer;
   if (problem) return empty(sentence(problem));
+  if (consumer.queue) return [queueSummary(consumer, now), section("Offsets", queuePartitions(consumer, now))];
   const rows = pageOf(partitions.toSorted((a, b) => isFailing(b) - isFailing(a))).map(row);
   const columns = ["Partition", ["State", "wide"], "Node", ["Offset", "number"], ["Lag", "number"]];
   return [
@@ -37,6 +39,7 @@ function content(consumer) {
 export function consumerPage(name) {
   const read = readPath(`v1/consumers/${encodeURIComponent(name)}`, interval);
   const topic = read.answer?.topic;
-  const about = dotted(["App's consumer", topic && ["reads ", link(topicUrl(topic), topic)]]);
-  return h("div", { class: "group" }, title({ root: null, trail: [link(groupsUrl(), "Groups")], name, about }), shown(read, content));
+  const about = dotted([read.answer?.queue ? "App's queue" : "App's consumer", topic && ["reads ", link(topicUrl(topic), topic)]]);
+  const heading = title({ root: null, trail: [link(groupsUrl(), "Groups")], name, about });
+  return h("div", { class: "group" }, heading, shown(read, (consumer) => content(consumer, read.at)));
 }

@@ -10,7 +10,7 @@ import { state } from "./state.js";
 
 const maxFindings = 8;
 const maxKinds = 4; // that a finding links to
-const aboutGroups = ["consumer_stuck", "kafka_group_stopped", "kafka_groups_limit"];
+const aboutGroups = ["consumer_stuck", "kafka_group_stopped", "kafka_groups_limit", "queue_stopped", "queue_dead_records"];
 const aboutLogs = ["disk_full", "topic_disk_low", "topic_events_lost", "topic_copy_damaged", "topic_expiry_waits", "cleaner_stalled"];
 
 function linksOf({ cause, kinds = [], topics = [], nodes = [] }) {

@@ -6,6 +6,7 @@ import { count, duration, plural, sentence } from "./format.js";
 import { growthOf, stateOf, uncommittedOf } from "./groups.js";
 import { lagText, listControls, matchesSearch, pageOf, skipPager, sortOf } from "./lists.js";
 import { callout, cards, dotted, empty, fact, link, section, shown, time, title } from "./parts.js";
+import { queuePartitions, queueSummary } from "./queue.js";
 import { readPath } from "./reads.js";
 import { groupsUrl, topicUrl } from "./routes.js";
 
@@ -88,16 +89,17 @@ function offsetList({ partitions = [], members = [] }) {
   ];
 }
 
-function memberList({ members = [], partitions = [], unknown: unknownInGroup }) {
+function memberList({ members = [], partitions = [], unknown: unknownInGroup, queue }) {
   if (!members.length) return empty("The group has no members now.");
   const owned = Map.groupBy(partitions, ({ member }) => member);
   const row = ({ id, instance, client, host }) => {
     const own = owned.get(id) ?? [];
     const lag = own.reduce((sum, partition) => sum + (partition.lag ?? 0), 0);
     const unknown = unknownInGroup > 0 && own.some((partition) => partition.lag === undefined);
+    if (queue) return [id, [id, client || "–", host]]; // each member of a share group has all partitions
     return [id, [id, client || "–", instance ?? "–", host, count(own.length), lagText({ lag, unknown })]];
   };
-  const columns = ["Member", "Client", "Instance", "Host", ["Partitions", "number"], ["Lag", "number"]];
+  const columns = queue ? ["Member", "Client", "Host"] : ["Member", "Client", "Instance", "Host", ["Partitions", "number"], ["Lag", "number"]];
   return [cards(columns, pageOf(members, "members").map(row)), skipPager(members.length, "members")];
 }
 
@@ -111,8 +113,8 @@ export function groupPage(name) {
     group.owner && `first used by ${group.owner}`,
   ]);
   const content = () => [
-    h("div", { class: "summary", "data-key": "summary" }, remarks(group), facts(group, read.at)),
-    section("Offsets", offsetList(group)),
+    group.queue ? queueSummary(group, read.at) : h("div", { class: "summary", "data-key": "summary" }, remarks(group), facts(group, read.at)),
+    section("Offsets", group.queue ? queuePartitions(group, read.at) : offsetList(group)),
     section("Members", memberList(group)),
   ];
   return h("div", { class: "group" }, title({ root: null, trail: [link(groupsUrl(), "Groups")], name, about }), shown(read, content));

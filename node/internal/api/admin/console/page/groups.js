@@ -5,6 +5,7 @@ import { h } from "./dom.js";
 import { count, plural, rate } from "./format.js";
 import { lagText, listControls, listSection, matchesSearch, pageOf, skipPager, sortOf } from "./lists.js";
 import { cards, command, empty, link, none, shown, time, title } from "./parts.js";
+import { queueMark } from "./queue.js";
 import { readPath } from "./reads.js";
 import { consumerUrl, groupUrl, parameter, topicUrl } from "./routes.js";
 import { isTeam } from "./state.js";
@@ -46,14 +47,16 @@ export function readGroups(topic) {
 }
 
 // markOf returns in a few words what is wrong with a group or a consumer, or undefined.
-function markOf({ failing, stalled_since: stalled, stopped }) {
+function markOf({ failing, stalled_since: stalled, stopped, queue }) {
+  if (queue) return queueMark(queue);
   if (failing) return `failing in ${plural(failing, "partition")}`;
   return stopped ? "stopped" : stalled && "stalled";
 }
 
 export function stateOf(group) {
   const mark = markOf(group);
-  return [group.isConsumer ? "App's consumer" : group.state, mark && [", ", h("strong", { class: "fault" }, mark)]];
+  const [ofApp, ofKafka] = group.queue ? ["App's queue", `${group.state} share group`] : ["App's consumer", group.state];
+  return [group.isConsumer ? ofApp : ofKafka, mark && [", ", h("strong", { class: "fault" }, mark)]];
 }
 
 // growthOf says how the lag has moved in the last minute.

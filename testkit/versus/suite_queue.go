@@ -1,0 +1,5 @@
+package main
+
+import "github.com/hupe1980/rivven-cluster/testkit/versus/queuesuite"
+
+func init() { suites = append(suites, queuesuite.Suite()) }
