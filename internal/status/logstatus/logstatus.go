@@ -32,7 +32,9 @@ type State struct {
 	FutureMs    int64  // the time of the next events to expire, if it lies in the future
 
 	IsCompacted bool
-	Cleaning    Cleaning // only a leader has it
+	// HasArchive means that the log's older records are in tiered storage, where a retention or a trim deletes them first.
+	HasArchive bool
+	Cleaning   Cleaning // only a leader has it
 }
 
 // Cleaning is what the cleaner says about a compacted log.
@@ -74,6 +76,7 @@ type Totals struct {
 	Topic, TopicID string
 	Disk           *room.Disk // nil for an app's own storage
 	IsCompacted    bool
+	HasArchive     bool
 	Replicas       int
 	Unsized        int   // replicas whose storage doesn't tell its size
 	Bytes          int64 // of the others
@@ -159,6 +162,7 @@ func (e *Entry) set(s State) {
 	growth := max(s.Bytes, 0) - max(old.Bytes, 0)
 	t.Bytes += growth
 	t.IsCompacted = t.IsCompacted || s.IsCompacted
+	t.HasArchive = t.HasArchive || s.HasArchive
 	t.Disk = cmp.Or(s.Disk, t.Disk)
 	cmp.Or(s.Disk, old.Disk).CountLogs(growth)
 	t.Unsized += int(min(old.Bytes, 0) - min(s.Bytes, 0))

@@ -21,7 +21,8 @@ func (f facts) makeRoom(d room.State) string {
 	}
 	const keeping = "enlarge the disk, or add a node: replicas that aren't pinned move by themselves to disks with room"
 	// The oldest records of a compacted topic may be the last values of their keys.
-	f.topics = slices.DeleteFunc(f.topics, func(t logstatus.Totals) bool { return t.IsCompacted })
+	// A tiered topic would lose its whole archive before the first byte of this disk.
+	f.topics = slices.DeleteFunc(f.topics, func(t logstatus.Totals) bool { return t.IsCompacted || t.HasArchive })
 	if f.bytes() <= d.Lacking || f.bytes() < d.Size/100 {
 		return keeping
 	}

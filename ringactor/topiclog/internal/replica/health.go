@@ -110,6 +110,7 @@ func (h *health) publish(ctx actor.Context, now time.Duration) time.Duration {
 	s.Safe = r.safe
 	s.Bytes = r.disk.Bytes
 	s.OldestMs = r.oldestMs()
+	s.HasArchive = r.archive.index() != nil
 	h.entry.Set(*s)
 	if h.report.Full {
 		return now + roomPause
