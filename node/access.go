@@ -154,7 +154,7 @@ func problemOfRefused(refused []access.RefusedUser) actors.Problem {
 		texts = append(texts, fmt.Sprintf("%s asks for %s", user.Name, user.Request))
 	}
 	return actors.Problem{
-		Message:  "for a minute or more, the node has kept refusing " + plural.Of(len(refused), "user") + " for lack of rights",
+		Message:  "for a minute or more, the node has kept refusing " + plural.Of(len(refused), "user") + " for lack of authorization",
 		Private:  strings.Join(texts, ", "),
 		NextStep: `widen the role with "rivven-node access update" or in the token file, or stop the client`,
 	}

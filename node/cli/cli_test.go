@@ -114,7 +114,7 @@ func newStandIn() *standIn {
 	s.answer("PUT /v1/log/level", 200, client.LogLevel{Level: "debug"})
 	s.answer("POST /v1/performance", 200, client.Performance{
 		Node: 1, Disk: client.Latencies{Count: 40, MedianMicro: 900, P99Micro: 30_000, WorstMicro: 30_000}, Peers: []client.PeerPerformance{{Node: 2, Latencies: client.Latencies{Count: 100, MedianMicro: 210, P99Micro: 400, WorstMicro: 900}}},
-		Commits: client.Latencies{Count: 300, MedianMicro: 3000, P99Micro: 9000, WorstMicro: 12_000}, CommitsPerSecond: 2100, Problems: []string{"the disk takes 30ms for a sync (p99), more than 25ms: use an SSD"},
+		Commits: client.Latencies{Count: 300, MedianMicro: 3000, P99Micro: 9000, WorstMicro: 12_000}, CommitsPerSecond: 2100, Problems: []string{"the disk takes 30ms for an fsync (p99), more than 25ms: use an SSD"},
 	})
 	s.answer("DELETE /v1/kinds/cart", 409, client.Error{Code: client.CodeRefused, Message: "node 1 runs kind cart"})
 	s.answer("GET /v1/members", 200, client.Members{Self: 1, Members: []client.Member{

@@ -37,7 +37,7 @@ func TestSupportCommands(t *testing.T) {
 		}
 		p.must("kv", "put", "password", "s3cret-value", "--server", address)
 		out, _, exit := run(t, "check", "perf", "--server", address) // the verdict depends on this machine
-		if exit != cli.ExitOK && exit != cli.ExitFailure || !strings.Contains(out, "disk sync") || !strings.Contains(out, "commits per second") {
+		if exit != cli.ExitOK && exit != cli.ExitFailure || !strings.Contains(out, "disk fsync") || !strings.Contains(out, "commits per second") {
 			t.Errorf("exit %d: %s", exit, out)
 		}
 		t.Log(out)

@@ -6,7 +6,7 @@ func (operations) ListLogs() (op operation.Of[none, *Logs]) {
 	op.Spec = declare(spec{
 		Route:       "GET /v1/logs",
 		Needs:       operation.ReadOnly,
-		Summary:     "List the sizes and rates of replicated logs, and the room on each disk.",
+		Summary:     "List the sizes and rates of replicated logs, and the free space on each disk.",
 		Description: "The node asks all others, and names those that don't answer within two seconds. It needs no quorum.",
 		Parameters:  []parameter{prefixParam, afterParam, limitParam},
 		Answer:      "One page of topics, and all disks.",

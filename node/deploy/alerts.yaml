@@ -243,7 +243,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: A split has no room, or makes no progress
+          summary: A split has no disk space, or makes no progress
           description: It may keep other splits from beginning.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvensplitstuck
 
@@ -477,7 +477,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: A copy of a log has damage that isn't mended yet
+          summary: A copy of a log has damage that isn't repaired yet
           description: Damage that stays or keeps returning means a bad disk.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivventopiccopydamaged
 
@@ -495,8 +495,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: A disk has little room left for the logs of topics
-          description: Appends are refused when the room is used up.
+          summary: A disk has little space left for the logs of topics
+          description: Appends are refused when the space is used up.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivventopicdisklow
 
       - alert: RivvenConsumerStuck
@@ -531,7 +531,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: No disk has room for a replica of a log that must move
+          summary: No disk has space for a replica of a log that must move
           description: A repair or a drain waits, so that it doesn't stop the appends to other logs.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenmovelacksroom
 
@@ -568,7 +568,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Kafka's clients are near a limit of a node
-          description: At the limit, the node refuses or delays the clients of its largest user.
+          description: At the limit, the node refuses or throttles the clients of its heaviest user.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenkafkanodelimit
 
       - alert: RivvenTokensDiffer
@@ -675,7 +675,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: A known user keeps being refused for lack of rights
+          summary: A known user keeps being refused for lack of authorization
           description: A client may stand still, because its role doesn't allow what it asks for.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenuserrefused
 
@@ -752,7 +752,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The disk of {{ $labels.instance }} is slow
-          description: One sync in a hundred takes {{ $value | humanizeDuration }} or longer. A leader with such a disk delays all writes.
+          description: One fsync in a hundred takes {{ $value | humanizeDuration }} or longer. A leader with such a disk delays all writes.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvendiskslow
 
       - alert: RivvenCommitsSlow

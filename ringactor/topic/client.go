@@ -192,7 +192,7 @@ func (c *Client) Update(ctx context.Context, name string, u Update) error {
 		return err
 	}
 	if u.MinInSyncFollows && u.MinInSync != 0 {
-		return invalid("the minimum can't both be %d and follow the replication factor", u.MinInSync)
+		return invalid("min in-sync replicas can't both be %d and follow the replication factor", u.MinInSync)
 	}
 	command := &metadata.UpdateTopicConfig{Name: name, MinimumFollows: u.MinInSyncFollows}
 	if u.ReplicationFactor != 0 {

@@ -126,7 +126,7 @@ func TestARewindMendsAWrongRefusal(t *testing.T) {
 	d := newDepot(t, abortingOrder)
 	run := d.start("a", 0)
 	d.expectNoRetry(run)
-	d.expectNoRewind(run, toLocate(), `step 2, the call go.counter.Count for "aborted", would be shed`)
+	d.expectNoRewind(run, toLocate(), `step 2, the call go.counter.Count for "aborted", would be discarded`)
 	lifetime := d.status(run).Lifetime
 	if got := fmt.Sprint(d.rewind(run, toLocate("counter.Count"))); got != fmt.Sprint("{1 go.Locate refused false [{call go.counter.Count 1 false}] 0 ", lifetime, "}") {
 		t.Errorf("got %s", got)
@@ -254,7 +254,7 @@ func TestARewindShedsOnlyNamedCompensations(t *testing.T) {
 			return said.Receive(w, 0)
 		})
 		run := d.start("a", 0)
-		d.expectNoRewind(run, toLocate(), "step 1, the activity go.Work, would be shed")
+		d.expectNoRewind(run, toLocate(), "step 1, the activity go.Work, would be discarded")
 		d.rewind(run, toLocate("Work"))
 		d.Advance(time.Hour)
 		d.expectStuck("")
@@ -357,7 +357,7 @@ func TestARewindStaysWithinTheLastContinue(t *testing.T) {
 	d.rewind(run, toLocate())
 	d.expect(run, "completed early wrongright")
 	d.expectNoRewind(run, workflow.Rewind{To: "Locate", Step: new(2)}, "step 2 is no activity")
-	d.expectNoRewind(run, workflow.Rewind{To: "Locate", Step: new(0)}, "step 1, the activity go.Locate, would be shed")
+	d.expectNoRewind(run, workflow.Rewind{To: "Locate", Step: new(0)}, "step 1, the activity go.Locate, would be discarded")
 	d.rewind(run, workflow.Rewind{To: "Locate", Step: new(0), ID: workflow.SameID, MayRepeat: []string{"Locate"}})
 	d.expect(run, "completed early rightright")
 	d.expectDone("charge0 at1 at2 at3 at1 at3")

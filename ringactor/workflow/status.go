@@ -49,7 +49,7 @@ func statusOf(s *stored.State, id string) Status {
 func advice(s *stored.State) []string {
 	switch {
 	case s.NeedsUndoing() && s.NotUndone.Reason == stored.ReasonShed:
-		return []string{"a rewind has shed a step whose effect stays: undo that by hand, and then end this report with Kill"}
+		return []string{"a rewind has discarded a step whose effect stays: undo that by hand, and then end this report with Kill"}
 	case s.NeedsUndoing() && len(s.Debts) > 0:
 		return []string{"a compensation has failed: Retry repeats it, and Kill gives it up", s.DebtFailure().Text}
 	case s.NeedsUndoing():

@@ -199,7 +199,7 @@ var (
 	})
 	SplitStuck = declare(Type{
 		Cause: "split_stuck", ExitCode: 37,
-		Summary: "a split has no room, or makes no progress",
+		Summary: "a split has no disk space, or makes no progress",
 		Link:    "operate/partitions.md#when-a-split-is-stuck",
 		Alert: &Alert{
 			Name: "RivvenSplitStuck", For: 10 * time.Minute,
@@ -464,7 +464,7 @@ var (
 	})
 	TopicCopyDamaged = declare(Type{
 		Cause: "topic_copy_damaged", ExitCode: 65,
-		Summary: "a copy of a log has damage that isn't mended yet",
+		Summary: "a copy of a log has damage that isn't repaired yet",
 		Link:    "operate/logs.md#a-damaged-copy",
 		Alert: &Alert{
 			Name: "RivvenTopicCopyDamaged", For: 10 * time.Minute, Window: 5 * time.Minute,
@@ -482,11 +482,11 @@ var (
 	})
 	TopicDiskLow = declare(Type{
 		Cause: "topic_disk_low", ExitCode: 67, Impact: Advisory,
-		Summary: "a disk has little room left for the logs of topics",
+		Summary: "a disk has little space left for the logs of topics",
 		Link:    "operate/logs.md#a-full-disk",
 		Alert: &Alert{
 			Name: "RivvenTopicDiskLow", For: 5 * time.Minute,
-			Description: "Appends are refused when the room is used up.",
+			Description: "Appends are refused when the space is used up.",
 		},
 	})
 	ConsumerStuck = declare(Type{
@@ -518,7 +518,7 @@ var (
 	})
 	MoveLacksRoom = declare(Type{
 		Cause: "move_lacks_room", ExitCode: 71, Impact: Advisory, Shared: true,
-		Summary: "no disk has room for a replica of a log that must move",
+		Summary: "no disk has space for a replica of a log that must move",
 		Link:    "operate/logs.md#moves-need-room",
 		Alert: &Alert{
 			Name: "RivvenMoveLacksRoom", For: 10 * time.Minute,
@@ -558,7 +558,7 @@ var (
 		Link:    "operate/kafka.md#limits",
 		Alert: &Alert{
 			Name: "RivvenKafkaNodeLimit", For: 5 * time.Minute,
-			Description: "At the limit, the node refuses or delays the clients of its largest user.",
+			Description: "At the limit, the node refuses or throttles the clients of its heaviest user.",
 		},
 	})
 	TokensDiffer = declare(Type{
@@ -663,7 +663,7 @@ var (
 	})
 	UserRefused = declare(Type{
 		Cause: "user_refused", ExitCode: 87, Impact: Advisory,
-		Summary: "a known user keeps being refused for lack of rights",
+		Summary: "a known user keeps being refused for lack of authorization",
 		Link:    "operate/users.md#when-a-user-is-refused",
 		Alert: &Alert{
 			Name: "RivvenUserRefused", For: 5 * time.Minute,

@@ -18,7 +18,7 @@ func newMetrics(m actors.Metrics) metrics {
 		dials:        m.Counter("rivven_remote_dials_total", "Connection attempts."),
 		freshDials:   m.Counter("rivven_remote_fresh_dials_total", "Connection attempts from a new local socket, after several had failed."),
 		dialFailures: m.Counter("rivven_remote_dial_failures_total", "Connection attempts that failed."),
-		reconnects:   m.Counter("rivven_remote_reconnects_total", "Sessions with a peer after its first, without those that were renewed in good order."),
+		reconnects:   m.Counter("rivven_remote_reconnects_total", "Sessions with a peer after its first, without those that were renewed gracefully."),
 	}
 }
 

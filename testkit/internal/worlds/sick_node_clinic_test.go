@@ -226,7 +226,7 @@ type ailment struct {
 
 const (
 	diskFinding      = "its disk is slow"
-	processorFinding = "its processor is starved"
+	processorFinding = "its CPU is starved"
 )
 
 func slowDisk(sync time.Duration) ailment {

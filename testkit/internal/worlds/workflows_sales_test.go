@@ -222,7 +222,7 @@ func (o *carelessOperator) checkMoney(s workflow.Status, paid int) {
 }
 
 var (
-	stepInTheWay  = regexp.MustCompile(`the activity go\.(\w+), would be shed`)
+	stepInTheWay  = regexp.MustCompile(`the activity go\.(\w+), would be discarded`)
 	advisedRewind = regexp.MustCompile(`rewind to (\w+) with a new id`)
 )
 

@@ -37,7 +37,7 @@ That may take 30 s. Nothing happens if the node is down.`,
 			Use: "kill NODE", Short: "End a node of a running dev without warning",
 			Long: `End a node of a running "dev" without warning. Its sockets are closed first, so it hands nothing over, and the other nodes
 must find out by themselves, as after kill -9. Unlike a killed process, it then cancels the contexts of the app and closes its files
-in good order. Nothing happens if the node is down.
+cleanly. Nothing happens if the node is down.
 
 Its admin address stays open, and a running node answers there.`,
 		}),

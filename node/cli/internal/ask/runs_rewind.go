@@ -18,7 +18,7 @@ func (a runCommands) rewind(o *command.Connection) *cobra.Command {
 		Use: "rewind WORKFLOW ID --to ACTIVITY", Short: "Take a run back to an activity, and run that again", Args: cobra.ExactArgs(2),
 		Long: `Take a run back to before the last outcome of an activity, and run that again.
 
-The run sheds its later steps. Name each activity and call among them with
+The run discards its later steps. Name each activity and call among them with
 --may-repeat. By that you declare that its effect may stay, may happen again,
 and undoes no step that the run keeps. A refusal names the step in the way.
 A step that was compensated can't be kept, and needs --activity-id new.`,
@@ -26,7 +26,7 @@ A step that was compensated can't be kept, and needs --activity-id new.`,
 	var r client.Rewind
 	f := c.Flags()
 	f.StringVar(&r.To, "to", "", "the `ACTIVITY` that runs again")
-	f.StringSliceVar(&r.MayRepeat, "may-repeat", nil, "the `NAME` of a later activity or call that may be shed; can be repeated")
+	f.StringSliceVar(&r.MayRepeat, "may-repeat", nil, "the `NAME` of a later activity or call that may be discarded; can be repeated")
 	f.StringVar(&r.ID, "activity-id", "", "same or new: the id under which the activity runs again if it had succeeded or was compensated")
 	f.Int64Var(&r.Lifetime, "lifetime", 0, "refuse unless the run still has this lifetime, which --check shows; makes it safe to repeat the command")
 	step := f.Int("step", 0, "the number of the activity's step in \"runs show\", if you don't mean the last one")

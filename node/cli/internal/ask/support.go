@@ -44,15 +44,15 @@ func (a program) check() *cobra.Command {
 	var o command.Connection
 	perf := &cobra.Command{
 		Use: "perf", Short: "Measure the disk, the connections and the commits of a node", Args: cobra.NoArgs,
-		Long: `Measure a node for a few seconds: a sync of its disk, a message to each other
+		Long: `Measure a node for a few seconds: an fsync of its disk, a message to each other
 node and back, and commits of the cluster's metadata, first one at a time, then
 from 64 writers. It loads the cluster meanwhile and changes nothing.
 
 The node is fast enough if
-  a sync of the disk takes at most 25 ms (p99),
+  an fsync of the disk takes at most 25 ms (p99),
   a round trip to another node takes at most 50 ms (median),
   a commit takes at most 100 ms (p99), and
-  at least 200 commits succeed in a second.
+  the throughput is at least 200 commits per second.
 Otherwise the command says what is too slow and ends with exit code 1.`,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, _ []string) error {
 			p, err := c.CheckPerformance(ctx)
@@ -76,7 +76,7 @@ func (a program) performanceTable(b *bytes.Buffer, p *client.Performance) {
 		t.Row(what, l.Count, micros(l.MedianMicro), micros(l.P99Micro), micros(l.WorstMicro))
 	}
 	if p.Disk.Count > 0 {
-		row("disk sync", p.Disk)
+		row("disk fsync", p.Disk)
 	}
 	for _, peer := range p.Peers {
 		row(fmt.Sprintf("round trip to node %d", peer.Node), peer.Latencies)

@@ -114,7 +114,7 @@ the flags, or else that of the others, whose roles then stay as they are.
 With --grace they end after that time, so that the clients can switch without
 an error. Lines of token files that weren't imported end at once.
 
---produce-rate and --consume-rate limit the user's bytes a second in the whole
+--produce-rate and --consume-rate are quotas for the user's throughput in the whole
 cluster. Its clients are slowed down, and lose no record.`
 
 func (a program) accessUpdate() *cobra.Command {
@@ -171,8 +171,8 @@ func (a program) accessUpdate() *cobra.Command {
 	f := c.Flags()
 	f.BoolVar(&isAdmin, "admin", false, "allow everything")
 	f.StringVar(&update.Only, "credential", "", "change only the role of the credential with this `id`")
-	f.Uint64Var(&produceRate, "produce-rate", 0, "limit producing to so many `bytes` a second; 0 removes\nthe limit")
-	f.Uint64Var(&consumeRate, "consume-rate", 0, "limit consuming to so many `bytes` a second")
+	f.Uint64Var(&produceRate, "produce-rate", 0, "quota for producing, in `bytes` per second; 0 removes\nthe limit")
+	f.Uint64Var(&consumeRate, "consume-rate", 0, "quota for consuming, in `bytes` per second")
 	f.BoolVar(&addsToken, "add-token", false, "make a further token, and print it")
 	f.BoolVar(&update.Rotate, "rotate", false, "replace the user's credentials by a new one")
 	f.DurationVar(&grace, "grace", 0, "with --rotate: how long the old ones stay valid")

@@ -163,7 +163,7 @@ func (c *cluster) drain(n *devNode) error {
 		return err
 	}
 	if err != nil && c.ctx.Err() == nil {
-		n.log.Warn("node has not stopped in good order", zap.Error(err))
+		n.log.Warn("node has not shut down gracefully", zap.Error(err))
 	}
 	c.notify("node %d was stopped", n.config.ID)
 	return nil

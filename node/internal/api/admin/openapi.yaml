@@ -2879,7 +2879,7 @@ paths:
   /v1/logs:
     get:
       operationId: listLogs
-      summary: List the sizes and rates of replicated logs, and the room on each disk.
+      summary: List the sizes and rates of replicated logs, and the free space on each disk.
       description: The node asks all others, and names those that don't answer within two seconds. It needs no quorum.
       parameters:
       - name: prefix

@@ -28,7 +28,7 @@ func Performance(p *client.Performance) []string {
 		}
 	}
 	micros := func(us int64) time.Duration { return time.Duration(us) * time.Microsecond }
-	add(micros(p.Disk.P99Micro) > MaxSync, "the disk takes %v for a sync (p99), more than %v: use an SSD, or a disk that other programs don't write to", micros(p.Disk.P99Micro), MaxSync)
+	add(micros(p.Disk.P99Micro) > MaxSync, "the disk takes %v for an fsync (p99), more than %v: use an SSD, or a disk that other programs don't write to", micros(p.Disk.P99Micro), MaxSync)
 	for _, peer := range p.Peers {
 		add(peer.Count == 0, "node %d does not answer: see \"rivven-node status\"", peer.Node)
 		add(micros(peer.MedianMicro) > MaxRoundTrip, "a message to node %d and back takes %v (median), more than %v: raise raft.election_timeout_min_ms to ten times that",

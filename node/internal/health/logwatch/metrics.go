@@ -116,7 +116,7 @@ func (m *meters) show(f facts) {
 	if isFull {
 		full = 1
 	}
-	m.source.Gauge("rivven_topic_disk_full", "1 while logs on this node take no appends for lack of room.").Set(full)
+	m.source.Gauge("rivven_topic_disk_full", "1 while logs on this node take no appends for lack of disk space.").Set(full)
 }
 
 func (m *meters) showDisk(d room.State) {

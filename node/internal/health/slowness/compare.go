@@ -27,7 +27,7 @@ const Remedy = "repair or replace its machine; until it has recovered, other nod
 func (c Cause) Symptom() string {
 	switch c {
 	case Processor:
-		return "its processor is starved"
+		return "its CPU is starved"
 	case Disk:
 		return "its disk is slow"
 	case LogDisk:
@@ -192,10 +192,10 @@ func (j *Judge) compare(c Cause, t Testimony) (outcome, string) {
 	case c == Disk && t.Written > 0:
 		here := j.raft.syncTime.frequent()
 		isBusier := j.raft.written.mean() > max(lightWrites, t.Written+t.Written/4)
-		return j.compareTimes(c, isBusier, j.net(here), t.SyncTime, syncFloor), times("syncs take", here, t.SyncTime)
+		return j.compareTimes(c, isBusier, j.net(here), t.SyncTime, syncFloor), times("fsyncs take", here, t.SyncTime)
 	case c == LogDisk && t.Logs.Syncs > 0:
 		here := j.logs.syncTime.frequent()
-		return j.compareTimes(c, j.hasBusierLogs(t.Logs), j.net(here), t.Logs.SyncTime, syncFloor), times("syncs take", here, t.Logs.SyncTime)
+		return j.compareTimes(c, j.hasBusierLogs(t.Logs), j.net(here), t.Logs.SyncTime, syncFloor), times("fsyncs take", here, t.Logs.SyncTime)
 	case c == Delay && l.inUse() && t.RoundTrip > 0:
 		here := l.roundTrip.frequent()
 		return worseIf(j.isBad(c, l) && exceeds(j, c, j.net(here), delayFactor*t.RoundTrip)),

@@ -63,7 +63,7 @@ func (j *Judge) noteExcusedLogs() {
 	for _, t := range j.heard {
 		if t.Logs.Syncs > 0 && j.net(here) > timeFactor*t.Logs.SyncTime {
 			faster++
-			evidence = fmt.Sprintf("the disk of its logs is slow or saturated: syncs take %v, against %v on node %d, which writes less",
+			evidence = fmt.Sprintf("the disk of its logs is slow or saturated: fsyncs take %v, against %v on node %d, which writes less",
 				here.Round(time.Millisecond), t.Logs.SyncTime.Round(100*time.Microsecond), t.Witness)
 		}
 	}

@@ -22,7 +22,7 @@ const invalidToken = `{"status":"invalid_token"}`
 
 var (
 	errNotBearer = errors.New(`the message of OAUTHBEARER has no "auth=Bearer"`)
-	errOtherName = errors.New("a connection can't sign in again under another name")
+	errOtherName = errors.New("a connection can't authenticate again under another name")
 )
 
 // sasl is the state of a connection's exchange.

@@ -172,7 +172,7 @@ func (h *host) splits(hosts []*host, forSize []Split) (splits []Split) {
 		case !p.MaySplit || !p.Quiet || p.HotKey || slices.ContainsFunc(forSize, func(s Split) bool { return s.Partition == p }):
 		case !slices.ContainsFunc(hosts, func(other *host) bool { return other.mayLead(p) && other.load(0) < idleLoad }):
 		case h.used(int(p.Sustained)) >= busyPartition:
-			splits = append(splits, Split{p, fmt.Sprintf("it takes %d%% of a processor, and others are idle", p.Busy/10), true})
+			splits = append(splits, Split{p, fmt.Sprintf("it takes %d%% of a CPU, and others are idle", p.Busy/10), true})
 		case isBusy && h.used(int(p.Sustained)) >= leastSplit && len(splits) == 0:
 			splits = append(splits, Split{p, fmt.Sprintf("its leader, node %d, is %d%% busy, and others are idle", h.ID, h.load(0)/10), true})
 		}

@@ -159,7 +159,7 @@ func (e *exchange) start(ctx actor.Context) {
 	e.queuedBytes = metrics.Gauge("rivven_topiclog_queued_bytes", "Bytes of batches, appends and pages that wait for their turn on the links to other nodes.")
 	e.relayed = metrics.Counter("rivven_topiclog_relayed_total", "Requests that this node has passed on to the leader of a log, because their senders couldn't reach it.")
 	for lane, name := range [lanes]string{"live", "bulk", "pages"} {
-		e.sentBytes[lane] = metrics.Counter("rivven_topiclog_sent_bytes_total", "Bytes that the replicas of logs have sent to other nodes. The lane bulk is for catching up, and pages for readers and for mending.", "lane", name)
+		e.sentBytes[lane] = metrics.Counter("rivven_topiclog_sent_bytes_total", "Bytes that the replicas of logs have sent to other nodes. The lane bulk is for catching up, and pages for readers and for repairs.", "lane", name)
 	}
 	e.losses = metrics.Counter("rivven_topiclog_losses_total", "Times that messages between the replicas of logs were lost, or that more than 64 MiB waited for one node. The leaders send them again.")
 	for _, id := range slices.SortedFunc(maps.Keys(e.ports), compareIDs) {

@@ -90,7 +90,7 @@ func nodeOf(ctx actor.Context) (*node, error) {
 		kept = last.storages
 	}
 	m := system.Metrics()
-	const waitingJobs = "Calls of the logs' storage that wait for their turn. A node runs 64 that write, 1,024 that share a sync, and 16 that read."
+	const waitingJobs = "Calls of the logs' storage that wait for their turn. A node runs 64 that write, 1,024 that share an fsync, and 16 that read."
 	n := &node{
 		storages: kept, phase: phase, exchange: pid, view: topicview.Of(ctx.ActorSystem()), log: system.Log().Named("topiclog"),
 		writing:       pool{free: maxWriting, length: m.Gauge("rivven_topiclog_waiting_calls", waitingJobs, "sort", "write")},
@@ -105,17 +105,17 @@ func nodeOf(ctx actor.Context) (*node, error) {
 		scrubbedBytes: m.Counter("rivven_topiclog_scrubbed_bytes_total", "Bytes of logs that the scrub has read."),
 		waiting:       m.Gauge("rivven_topiclog_waiting_bytes", "Memory of the appends that wait for their answers. Appends are refused at 64 MiB."),
 	}
-	const writers = "Writers that the logs on this node remember. They share room for 131,072 lasting ones, and for 262,144 with a single append."
+	const writers = "Producers whose sequence numbers the logs on this node remember. They share room for 131,072 lasting ones, and for 262,144 with a single append."
 	n.lastingWriters = m.Gauge("rivven_topiclog_writers", writers, "sort", "lasting")
 	n.singleWriters = m.Gauge("rivven_topiclog_writers", writers, "sort", "single")
 	n.rests.gauge = m.Gauge("rivven_topiclog_read_ahead_bytes", "Memory of the events that are kept for readers whose pages are smaller than a batch; at most 64 MiB.")
 	n.journalClock = journalClock{system.Env(), pid}
 	n.limiter = exchange.LimiterOf(ctx.ActorSystem())
 	n.disks = vitals.LogDisksOf(ctx.ActorSystem())
-	const syncs = "Syncs of the files of logs, and of the journal that their small writes share."
+	const syncs = "Calls of fsync for the files of logs, and of the journal that their small writes share."
 	n.logSyncs = m.Counter("rivven_topiclog_syncs_total", syncs, "file", "log")
 	n.journalSyncs = m.Counter("rivven_topiclog_syncs_total", syncs, "file", "journal")
-	n.journalRefusals = m.Counter("rivven_topiclog_journal_refusals_total", "Times that a log has synced its own file because the journal was being created, was full, had no room on the disk or had failed.")
+	n.journalRefusals = m.Counter("rivven_topiclog_journal_refusals_total", "Times that a log has fsynced its own file because the journal was being created, was full, had no room on the disk or had failed.")
 	current.node = n
 	return n, nil
 }

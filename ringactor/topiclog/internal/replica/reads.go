@@ -134,7 +134,7 @@ func (rs *reads) authority(r *reader) (*leader, *partition.Failed) {
 	return rs.r.authority()
 }
 
-var errNoSafeEvent = failure(partition.CodeUnavailable, "this replica has no safe event at the cursor")
+var errNoSafeEvent = failure(partition.CodeUnavailable, "this replica has no committed event at the cursor")
 
 // bounds returns an answer with the bounds within which a reader is served.
 func (rs *reads) bounds(r *reader) *logpb.Answer {
@@ -306,7 +306,7 @@ func (rs *reads) onDamage(ctx actor.Context, r *reader, gap *logpb.Gap) {
 }
 
 func unmended(from, to uint64) *partition.Failed {
-	return failure(partition.CodeUnavailable, fmt.Sprintf("its leader's copy is damaged from offset %d up to %d, and hasn't been mended yet", from, to))
+	return failure(partition.CodeUnavailable, fmt.Sprintf("its leader's copy is damaged from offset %d up to %d, and hasn't been repaired yet", from, to))
 }
 
 func damagedAt(offset uint64) *partition.Failed {

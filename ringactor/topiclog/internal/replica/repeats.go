@@ -196,7 +196,7 @@ func (ws *writes) settle(ctx actor.Context, s *search, questions []*question) {
 		case isOvertaken && q.absent && !q.onlySinceFloor && highest > q.Sequence:
 			ws.refuseStamp(ctx, w)
 		case s.gap != nil && !l.mending.isLost(s.gap) && (!q.absent || isOvertaken || q.Rises && !q.EndsAtFloor && !known):
-			ws.answer(ctx, w, failure(partition.CodeUnavailable, "its leader can't look for an earlier attempt until it has mended a gap"))
+			ws.answer(ctx, w, failure(partition.CodeUnavailable, "its leader can't look for an earlier attempt until it has repaired a gap"))
 		case !isOvertaken && (q.absent || q.Rises && w.Floor == nil && s.sawWindow):
 			w.isNew = true
 		case s.gap != nil:

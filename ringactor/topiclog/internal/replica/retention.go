@@ -200,7 +200,7 @@ func (rt *retention) trim(t *trim) *job {
 		damaged: func(ctx actor.Context, gap *logpb.Gap) {
 			refusal := damagedAt(before.Offset)
 			if gap != nil && !gap.Accepted && !l.mending.isLost(gap) {
-				refusal = failure(partition.CodeUnavailable, "its leader can't check the cursor until it has mended a gap")
+				refusal = failure(partition.CodeUnavailable, "its leader can't check the cursor until it has repaired a gap")
 			}
 			if withdraw() {
 				ctx.Send(t.caller, refusal)

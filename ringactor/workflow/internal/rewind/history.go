@@ -27,9 +27,9 @@ func (c *Cut) History() (*journal.History, *Obstacle) {
 	case h.Bytes >= stored.MaxBytes:
 		return nil, Because("the journal would still be at its limit of %d MiB", stored.MaxBytes>>20)
 	case len(h.ShedIDs) > stored.MaxShedIDs:
-		return nil, Because("more than %d shed activities were refused, retried or undone", stored.MaxShedIDs)
+		return nil, Because("more than %d discarded activities were refused, retried or undone", stored.MaxShedIDs)
 	case len(h.Debts) > stored.MaxDebts:
-		return nil, Because("the run would owe the compensations of more than %d shed steps", stored.MaxDebts)
+		return nil, Because("the run would owe the compensations of more than %d discarded steps", stored.MaxDebts)
 	}
 	return &h, nil
 }

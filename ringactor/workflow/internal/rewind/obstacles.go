@@ -121,7 +121,7 @@ func (c *Cut) checkShed(number int, isBusy bool) *Obstacle {
 	switch fate, news := openwork.FateOfStep(s, openwork.Rewind), c.run.LastNews(number); {
 	case fate == openwork.Drops:
 	case fate == openwork.Refuses:
-		return c.At(number, "would be shed, and a child can't be")
+		return c.At(number, "would be discarded, and a child can't be")
 	case isBusy || news == nil || s.Again:
 		return c.At(number, stillWorks)
 	case stored.IsFailure(news.Error) && !c.run.WasRefused(number):
@@ -133,7 +133,7 @@ func (c *Cut) checkShed(number int, isBusy bool) *Obstacle {
 func (c *Cut) checkConsent() *Obstacle {
 	for number := c.Kept; number < len(c.run.AllSteps); number++ {
 		if s := c.run.AllSteps[number]; (s.Sort == stored.Activity || s.Sort == stored.Called) && !c.mayRepeat(s.Name) {
-			return c.At(number, "would be shed: name it as a step that may repeat if its effect may stay, may happen again, and undoes no step that is kept")
+			return c.At(number, "would be discarded: name it as a step that may repeat if its effect may stay, may happen again, and undoes no step that is kept")
 		}
 	}
 	if o := c.checkNewID(); o != nil {

@@ -58,7 +58,7 @@ func (c *Cut) checkUndone() *Obstacle {
 		}
 	}
 	if c.pairs.looseUndo >= 0 && slices.ContainsFunc(c.run.OpenDebts(), stored.Debt.HasID) {
-		return c.At(c.pairs.looseUndo, "may have undone a step that an earlier rewind has shed: start a new run")
+		return c.At(c.pairs.looseUndo, "may have undone a step that an earlier rewind has discarded: start a new run")
 	}
 	return nil
 }

@@ -22,7 +22,7 @@ function row(disk) {
 }
 
 function diskList(answer) {
-  const columns = ["Disk", ["Used", "number"], ["Size", "number"], ["Room for logs", "number"]];
+  const columns = ["Disk", ["Used", "number"], ["Size", "number"], ["Disk space for logs", "number"]];
   const list = answer.disks.length ? cards(columns, answer.disks.map(row)) : empty("No node knows the size of its disk.");
   return [unansweredNote(answer), list];
 }

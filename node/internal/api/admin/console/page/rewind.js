@@ -93,7 +93,7 @@ function verdict(draft) {
   if (answer.Reason) return callout("degraded", h("p", {}, h("strong", {}, "In the way: "), answer.Text), answer.Reason === "not_rewindable" ? again : h("p", {}, "Go back, and refresh the page."));
   const { Shed: shed, Signals: signals } = answer.Rewound;
   const steps = (shed ?? []).reduce((sum, group) => sum + group.Count, 0);
-  return h("p", {}, h("strong", {}, "What would happen: "), `${answer.Summary}. The run sheds ${plural(steps, "step")}`, signals ? `, and gets ${plural(signals, "signal")} again.` : ".");
+  return h("p", {}, h("strong", {}, "What would happen: "), `${answer.Summary}. The run discards ${plural(steps, "step")}`, signals ? `, and gets ${plural(signals, "signal")} again.` : ".");
 }
 
 export function rewindButton(kind, id, run, entries) {
@@ -102,7 +102,7 @@ export function rewindButton(kind, id, run, entries) {
   const draft = new Draft(kind, id, run, targets);
   return actionButton("Rewind run", {
     question: `Rewind the run “${id}”?`,
-    effect: "It runs an activity again, and goes on from there. Its later steps are shed, and nothing undoes their effects. This can't be undone.",
+    effect: "It runs an activity again, and goes on from there. Its later steps are discarded, and nothing undoes their effects. This can't be undone.",
     verb: "Rewind run",
     danger: true,
     fields() {
@@ -119,7 +119,7 @@ function pastRewind({ At: at, By: by, Plan: plan, Step: step = 0, Name: name, Wa
     "li",
     {},
     h("p", { class: "lead" }, `To step ${step}, ${declared(name)}`, time(at)),
-    h("p", {}, sentence(`it had ${was}`), shed && ` Shed without undoing: ${shed}.`),
+    h("p", {}, sentence(`it had ${was}`), shed && ` Discarded without undoing: ${shed}.`),
     h("p", { class: "quiet" }, dotted([`by ${by ?? "an unnamed caller"}`, plan && `plan ${plan}`])),
   );
 }
