@@ -31,7 +31,7 @@ const (
 	CauseOutboxStuck        Cause = "outbox_stuck"         // 34: messages of a durable kind are not confirmed
 	CauseActivitiesFailing  Cause = "activities_failing"   // 35: activities of a durable kind keep failing
 	CauseDeadLetters        Cause = "dead_letters"         // 36: a durable kind has dead letters
-	CauseSplitStuck         Cause = "split_stuck"          // 37: a split has no room, or makes no progress
+	CauseSplitStuck         Cause = "split_stuck"          // 37: a split has no disk space, or makes no progress
 	CauseActivitiesWaiting  Cause = "activities_waiting"   // 38: activities have waited a long time for their limit
 	CauseQueuesFull         Cause = "queues_full"          // 39: messages and activities take much of a node's budget
 	CauseActorsFailing      Cause = "actors_failing"       // 40: a singleton keeps failing, or ordinary actors can't start
@@ -59,13 +59,13 @@ const (
 	CauseQueriesFailing     Cause = "queries_failing"      // 62: a workflow can't replay runs for their queries
 	CauseWipeOverdue        Cause = "wipe_overdue"         // 63: erased data has not left all files in time
 	CauseTopicEventsLost    Cause = "topic_events_lost"    // 64: no replica of a log can read some of its events
-	CauseTopicCopyDamaged   Cause = "topic_copy_damaged"   // 65: a copy of a log has damage that isn't mended yet
+	CauseTopicCopyDamaged   Cause = "topic_copy_damaged"   // 65: a copy of a log has damage that isn't repaired yet
 	CauseTopicExpiryWaits   Cause = "topic_expiry_waits"   // 66: old events are kept because of wrong clocks
-	CauseTopicDiskLow       Cause = "topic_disk_low"       // 67: a disk has little room left for the logs of topics
+	CauseTopicDiskLow       Cause = "topic_disk_low"       // 67: a disk has little space left for the logs of topics
 	CauseConsumerStuck      Cause = "consumer_stuck"       // 68: a consumer of a log keeps failing, or lacks its cursor or topic
 	CauseProducerStopped    Cause = "producer_stopped"     // 69: a producer refuses events after a failure
 	CauseTopicRetentionOff  Cause = "topic_retention_off"  // 70: a restore has turned off the retention of a log
-	CauseMoveLacksRoom      Cause = "move_lacks_room"      // 71: no disk has room for a replica of a log that must move
+	CauseMoveLacksRoom      Cause = "move_lacks_room"      // 71: no disk has space for a replica of a log that must move
 	CauseBackupShort        Cause = "backup_short"         // 72: the newest restore point lacks the end of a log
 	CauseKafkaGroupStopped  Cause = "kafka_group_stopped"  // 73: a Kafka group waits for a reset after a restore or a loss
 	CauseKafkaGroupsLimit   Cause = "kafka_groups_limit"   // 74: Kafka's groups or members are near their limit
@@ -81,7 +81,7 @@ const (
 	CauseActorBlocked       Cause = "actor_blocked"        // 84: an ordinary actor doesn't return from a message, or doesn't stop
 	CauseIssuerUnreachable  Cause = "issuer_unreachable"   // 85: a node can't get the keys of an issuer of OAuth tokens
 	CauseUsersUnconfirmed   Cause = "users_unconfirmed"    // 86: restored users wait for a confirmation
-	CauseUserRefused        Cause = "user_refused"         // 87: a known user keeps being refused for lack of rights
+	CauseUserRefused        Cause = "user_refused"         // 87: a known user keeps being refused for lack of authorization
 	CauseArchiveBehind      Cause = "archive_behind"       // 88: old records can't leave a node's disk
 	CauseArchiveUnreadable  Cause = "archive_unreadable"   // 89: a node can't read the archive
 	CauseArchiveDamaged     Cause = "archive_damaged"      // 90: the destination has lost archived records
