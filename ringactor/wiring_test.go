@@ -27,6 +27,7 @@ func TestEveryFieldReachesTheManager(t *testing.T) {
 		DataDir:       "data",
 		CheckTags:     func(map[string]string) error { return nil },
 		InitialVoters: 3,
+		HasBackups:    true,
 		LogDefaults:   map[string]string{"log.backup": "true"},
 		Groups:        &actor.PID{},
 		Router:        &actor.PID{},

@@ -84,6 +84,7 @@ func TestArchiveFailures(t *testing.T) { runTiered(t, (*tieredWorld).failBucket)
 func TestArchiveLosses(t *testing.T)   { runTiered(t, (*tieredWorld).loseEnd) }
 func TestArchiveObjects(t *testing.T)  { runTiered(t, (*tieredWorld).loseObject) }
 func TestArchiveUnmount(t *testing.T)  { runTiered(t, (*tieredWorld).unmount) }
+func TestArchiveRace(t *testing.T)     { runTiered(t, (*tieredWorld).race) }
 func TestArchiveRestore(t *testing.T)  { runTiered(t, (*tieredWorld).restore) }
 
 func runTiered(t *testing.T, drills func(*tieredWorld)) {
@@ -99,10 +100,12 @@ func runTiered(t *testing.T, drills func(*tieredWorld)) {
 func tieredScenario(t *testing.T, run func(*tieredWorld)) {
 	t.Helper()
 	var world *testkit.World
-	files := topiclog.FilesOn(func(h topic.Host) storage.Disk { return world.Node(int(h.Node)).AppDisk() })
+	disk := func(h topic.Host) storage.Disk { return world.Node(int(h.Node)).AppDisk() }
+	// Each start gets a new storage, because a cache that outlives a seed would change the reads of the next.
+	kinds := func(int) []ringactor.Kind { return []ringactor.Kind{topiclog.Topics("*", topiclog.FilesOn(disk))} }
 	dir := t.TempDir()
 	testkit.Run(t, testkit.Scenario{
-		For: time.Millisecond, Kinds: []ringactor.Kind{topiclog.Topics("*", files)},
+		For: time.Millisecond, KindsOf: kinds,
 		Configure: func(_ int, cfg *node.Config) { cfg.Raft.Profile = "" },
 		Setup: func(w *testkit.World) {
 			world = w
