@@ -8,7 +8,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/backups/archive"
 	"github.com/hupe1980/rivven-cluster/internal/backups/logcopy"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/topicview"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/logpb"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/internal/segments"
@@ -26,8 +25,9 @@ type archiveLink struct {
 	node *tiering.Node
 	key  string
 	wake func()
-	// last and mayRemove were read from table. An index never goes away, but the table is emptied when the node stops.
-	table     *topicview.Table
+	// last and mayRemove were read from the table with the log index readAt. Keeping that table would let each idle replica
+	// hold on to another version of the metadata. An index never goes away, but the table is emptied when the node stops.
+	readAt    uint64
 	last      *archive.Index
 	mayRemove bool
 	// sent is the last report. hasJoined means that there was one.
@@ -44,8 +44,8 @@ func (a *archiveLink) start(ctx actor.Context, r *replica) {
 
 // index returns nil if the log has none.
 func (a *archiveLink) index() *archive.Index {
-	if table := a.r.node.view.Table(); table != a.table && a.r.disk.isFiles {
-		a.table = table
+	if at := a.r.node.view.Table().Index; at != a.readAt && a.r.disk.isFiles {
+		a.readAt = at
 		x := a.node.IndexAt(a.key)
 		a.mayRemove = x != nil && a.node.MayRemove(x)
 		if x != nil {
