@@ -383,8 +383,8 @@ func (r *router) reportUsage() {
 // stop answers all requests that wait.
 func (r *router) stop(ctx actor.Context) {
 	r.lanes.isShut.Store(true)
-	for _, p := range r.groups { //nolint:determinism // the order doesn't matter
-		p.withdrawLanes()
+	for _, name := range slices.Sorted(maps.Keys(r.groups)) {
+		r.groups[name].withdrawLanes()
 	}
 	r.endWaits(ctx)
 	for _, q := range r.deadlines.all() {

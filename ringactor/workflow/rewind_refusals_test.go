@@ -87,7 +87,7 @@ func TestWhatIsInTheWayOfARewind(t *testing.T) {
 				d.say(d.run("a"), strings.Repeat("x", 350<<10))
 			}
 		}},
-		{"more than 256 shed activities", func(_ *depot, w *workflow.Run) {
+		{"more than 256 discarded activities", func(_ *depot, w *workflow.Run) {
 			place(w)
 			for range 257 {
 				workflow.Do(w, work, "never")
