@@ -44,6 +44,7 @@ func createTopicsScript(s *side) {
 	s.ask("twice", edited(creationRequest(other, 1, 1), func(r *kmsg.CreateTopicsRequest) { r.Topics = slices.Repeat(r.Topics, 2) }))
 	s.ask("a null value", edited(creationRequest(other, 1, 1, "retention.ms"), onlyCheck))
 	s.ask("contradicting settings", edited(creationRequest(other, 1, 1, "min.compaction.lag.ms=2", "max.compaction.lag.ms=1"), onlyCheck))
+	s.ask("tiering without a destination", edited(creationRequest(other, 1, 1, "remote.storage.enable=true"), onlyCheck))
 	s.ask("an assignment", edited(creationRequest(other, -1, -1), func(r *kmsg.CreateTopicsRequest) {
 		r.Topics[0].ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{1}}}
 	}))

@@ -118,8 +118,11 @@ func (h *Handlers) alterTopic(ctx context.Context, c *wire.Call, a alteration, o
 	}
 	in.complete(change, a.Configs)
 	update := updateOf(change)
-	if options.onlyChecks || update == (topic.Update{}) {
+	switch {
+	case update == topic.Update{}:
 		return nil
+	case options.onlyChecks:
+		return h.checkDestination(change.Topic)
 	}
 	return asConfigError(h.Node.Topics().Update(ctx, d.Name, update))
 }
