@@ -93,13 +93,7 @@ func newRouter(cfg Config, kept *memory) *router {
 func (r *router) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *actor.Started:
-		sys := actors.Of(ctx)
-		r.env, r.metrics, r.tracer = sys.Env(), newInstruments(sys.Metrics()), sys.Tracer()
-		r.low = lowered.Of(sys.ActorSystem)
-		r.rand = r.env.Rand("router")
-		r.lanes = lanesOf(sys.ActorSystem)
-		r.lanes.isShut.Store(r.draining)
-		ctx.Request(ctx.ActorSystem().NewLocalPID(actors.NameRemote), &actors.SubscribePeers{})
+		r.start(ctx)
 	case *actor.Stopping:
 		r.stop(ctx)
 		r.lanes.reset()
@@ -170,16 +164,30 @@ func (r *router) Receive(ctx actor.Context) {
 		m.again()
 
 	case *actors.Inbound:
-		switch message := m.Message.(type) {
-		case *relaypb.Relayed:
-			r.onRelayed(ctx, m.Peer, message)
-		case *pubsub.Interest, *pubsub.Known, *pubsub.Publications:
-			r.toBroker(ctx)
-		default:
-			r.onAnswer(ctx, m.Peer.NodeID, message)
-		}
+		r.onInbound(ctx, m)
 	default:
 		r.onAnswer(ctx, r.cfg.NodeID, m)
+	}
+}
+
+func (r *router) start(ctx actor.Context) {
+	sys := actors.Of(ctx)
+	r.env, r.metrics, r.tracer = sys.Env(), newInstruments(sys.Metrics()), sys.Tracer()
+	r.low = lowered.Of(sys.ActorSystem)
+	r.rand = r.env.Rand("router")
+	r.lanes = lanesOf(sys.ActorSystem)
+	r.lanes.isShut.Store(r.draining)
+	ctx.Request(ctx.ActorSystem().NewLocalPID(actors.NameRemote), &actors.SubscribePeers{})
+}
+
+func (r *router) onInbound(ctx actor.Context, m *actors.Inbound) {
+	switch message := m.Message.(type) {
+	case *relaypb.Relayed:
+		r.onRelayed(ctx, m.Peer, message)
+	case *pubsub.Interest, *pubsub.Known, *pubsub.Publications:
+		r.toBroker(ctx)
+	default:
+		r.onAnswer(ctx, m.Peer.NodeID, message)
 	}
 }
 
