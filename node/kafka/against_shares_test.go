@@ -36,7 +36,7 @@ type sharer struct {
 	shareSession
 	own   net.Conn
 	topic string
-	// memberEpoch is that of its heartbeats.
+	// memberEpoch is the epoch in its heartbeats.
 	memberEpoch int32
 }
 

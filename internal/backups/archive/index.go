@@ -50,7 +50,7 @@ type Index struct {
 	// IsPurged means that the objects are being deleted. The log then counts as one without an index.
 	IsPurged bool `json:"purged,omitempty"`
 
-	// Revision is that of its key. Err says why that can't be read: such an index has nothing, and allows nothing.
+	// Revision is the revision of its metadata key. Err says why the key can't be decoded: such an index has nothing, and allows nothing.
 	Revision uint64 `json:"-"`
 	Err      error  `json:"-"`
 }

@@ -61,7 +61,7 @@ type Object struct {
 	Owner string
 	// Level is 0 for a section. A page lies one level above its entries.
 	Level int
-	// Size is that of the whole object, and TableBytes that of the table at its end. A page is only a table.
+	// Size is the length of the whole object, and TableBytes the length of the table at its end. A page is only a table.
 	Size, TableBytes int64
 	// Key is the id of the key that has sealed it. Token is random, so that no name is used twice.
 	Key, Token uint64

@@ -18,7 +18,7 @@ import (
 // so only its marker makes that a fact.
 type LossError struct {
 	Span
-	// Owner is that of the object, or "" if no object is known for the events.
+	// Owner is the cluster that wrote the object, or "" if no object is known for the events.
 	Owner string
 	Cause error
 }
@@ -267,7 +267,7 @@ func (r *Reader) PartOf(e Extent) Part {
 	return Part{ID: PartID{r.Log, e.section.Token, e.section.End.Offset, e.offset}, Bytes: e.whole.Bytes, Load: load}
 }
 
-// Batches returns those of an extent. The caller must not change them.
+// Batches returns an extent's batches. The caller must not change them.
 func (r *Reader) Batches(ctx context.Context, e Extent) (logcopy.Piece, error) {
 	loaded, err := r.load(ctx, r.PartOf(e))
 	batches, _ := loaded.([]logcopy.Batch)

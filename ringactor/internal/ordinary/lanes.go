@@ -53,7 +53,7 @@ type laneTarget struct {
 type Caller interface {
 	// Times returns when the request was made, its deadline, and whether that is the default one.
 	Times() (arrived, deadline time.Duration, isDefault bool)
-	// Answer runs in the turn of whoever has answered. The reply is no failure.
+	// Answer runs in the turn of the actor that has answered. The reply is no failure.
 	Answer(*protocol.Reply)
 	// NewNumber returns a number that no other request of the router has.
 	NewNumber() uint64

@@ -158,7 +158,7 @@ func (r *round) askAll(command string) error {
 	return runner.Together(servers, func(i int) error { return ask(r.servers[i], command) })
 }
 
-// add begins to count anew, and returns once so many further jobs are stored.
+// add resets the count, and returns once so many further jobs are stored.
 func (r *round) add(count int) error {
 	r.Reset()
 	r.added += count

@@ -387,7 +387,7 @@ func (f *fetchRequest) add(s *slot, p *page) {
 	switch {
 	case !p.isEmpty() && !f.take(s, p):
 	case p.isEmpty() || p.next >= p.highWaterMark:
-		f.bounds.forgetKnown(s.key) // whoever reads the log again should get what has come since
+		f.bounds.forgetKnown(s.key) // the next read of the log should get what has come since
 		f.awaitMore(s, p.start)
 	default:
 		f.finishSlot(s) // waiting for min_bytes would only keep the client from the rest

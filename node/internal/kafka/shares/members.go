@@ -129,7 +129,7 @@ func (h *Handlers) assign(names []string, isAllowed func(string) bool) (topics [
 // Kafka returns the members of a share group, each with its subscription and its assignment. Any other group gets
 // GROUP_ID_NOT_FOUND.
 //
-// We do the same. The group's two epochs are that of its last join. Whoever may describe a group sees all its topics.
+// We do the same. The group's two epochs are the epoch of its last join. A user who may describe a group sees all its topics.
 func (h *Handlers) Describe(c *wire.Call, r *kmsg.ShareGroupDescribeRequest, out *kmsg.ShareGroupDescribeResponse) {
 	ctx, cancel := context.WithTimeout(c.Ctx, groupsTimeout)
 	defer cancel()

@@ -294,7 +294,7 @@ func (q *queue) wakeFor(s *slot) (hasWoken bool) {
 	now := q.env.Boot()
 	wanted := s.freshCount()
 	if q.isReady(s, now, true) {
-		wanted = max(wanted, 1) // whoever takes the records that are due wakes the next
+		wanted = max(wanted, 1) // the worker that takes the records that are due wakes the next
 	}
 	for e := q.waiters.Front(); e != nil && wanted > 0; {
 		m := e.Value.(*Member)
