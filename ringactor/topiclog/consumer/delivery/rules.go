@@ -1,9 +1,12 @@
 package delivery
 
 import (
+	"context"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors/inspection"
+	"github.com/hupe1980/rivven-cluster/ringactor/topic"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 	pb "github.com/hupe1980/rivven-cluster/ringactor/topiclog/consumer/internal/deliverypb"
 )
 
@@ -36,18 +39,27 @@ type Rules struct {
 // the zero value stands for the oldest record.
 type Start struct {
 	AtEnd bool
-	At    time.Time
-	Age   time.Duration
+	// At goes by the time at which a record was stored.
+	At time.Time
+	// Age goes by the producers' timestamps, as Kafka's by_duration does.
+	Age time.Duration
 }
 
-func (s Start) target(now time.Time) inspection.ResetConsumer {
-	switch {
-	case s.Age != 0:
-		return inspection.ResetConsumer{Time: new(now.Add(-s.Age))}
-	case !s.At.IsZero():
-		return inspection.ResetConsumer{Time: &s.At}
+func (s Start) locate(ctx context.Context, logs *topiclog.Client, key topic.Key, now time.Time) (topiclog.Cursor, error) {
+	to := inspection.ResetConsumer{End: s.AtEnd || s.Age != 0}
+	if !s.At.IsZero() {
+		to.Time = &s.At
 	}
-	return inspection.ResetConsumer{End: s.AtEnd}
+	at, err := Locate(ctx, logs, key.Topic, key.Partition, to)
+	if err != nil || s.Age == 0 {
+		return at, err
+	}
+	// The end was read before the search, so a record that arrives in between isn't skipped.
+	found, err := topiclog.RawOf(logs).FindTime(ctx, key.Topic, key.Partition, now.Add(-s.Age).UnixMilli())
+	if found != nil && found.Offset < at.Offset {
+		at = topiclog.Cursor{TopicID: at.TopicID, Offset: found.Offset}
+	}
+	return at, err
 }
 
 // DeadLetters names the topic to which a queue moves its dead records (KIP-1191).

@@ -15,7 +15,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 	pb "github.com/hupe1980/rivven-cluster/ringactor/topiclog/consumer/internal/deliverypb"
-	"github.com/hupe1980/rivven-cluster/ringactor/topiclog/consumer/internal/logcalls"
 )
 
 const (
@@ -232,7 +231,7 @@ func (q *queue) begin(ctx context.Context, key topic.Key, start Start, look *pb.
 	if first.TopicId != key.TopicID || key.Partition >= first.Partitions { // it is younger than the queue
 		start = Start{}
 	}
-	at, err := logcalls.Locate(ctx, q.logs, key.Topic, key.Partition, start.target(q.env.Now()))
+	at, err := start.locate(ctx, q.logs, key, q.env.Now())
 	if err == nil && at.TopicID != key.TopicID {
 		err = fmt.Errorf("%w: the topic has been deleted", ringactor.ErrNotFound)
 	}
