@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/hupe1980/rivven-cluster/internal/pacing/realtime"
+	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkagroups"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/wire"
 )
 
@@ -97,6 +98,9 @@ func checkSender(c *wire.Call, group, member *string) error {
 	}
 	if err := checkGroup(c, *group); err != nil {
 		return err
+	}
+	if len(*group) > kafkagroups.MaxName { // a session would keep the name, outside of the node's budgets
+		return kafkagroups.InvalidGroup
 	}
 	if member == nil || *member == "" || len(*member) > maxMemberID {
 		return invalid("the id of a member has 1 to %d bytes", maxMemberID)

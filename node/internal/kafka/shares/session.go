@@ -36,6 +36,7 @@ const (
 
 var (
 	errNoSession = errcode.Refuse(kerr.ShareSessionNotFound, "this connection has no such share session")
+	errOccupied  = errcode.Refuse(kerr.ShareSessionNotFound, "this connection has another member's share session: use one connection for each")
 	errEpoch     = errcode.Refuse(kerr.InvalidShareSessionEpoch, "the share session has another epoch")
 	errLimit     = errcode.Refuse(kerr.ShareSessionLimitReached, "the node's share sessions have too many partitions")
 )
@@ -93,6 +94,8 @@ func (h *Handlers) sessionFor(c *wire.Call, group, memberID string, epoch int32)
 	switch {
 	case s == nil && epoch == openEpoch:
 		s = h.openSession(c, group, memberID)
+	case !isOwn && epoch == openEpoch:
+		return nil, errOccupied
 	case !isOwn:
 		return nil, errNoSession
 	}
