@@ -62,7 +62,8 @@ func (in *Inspector) eachShare(count int, call func(logs *topiclog.Client, i int
 	})
 }
 
-// measureShares returns those of the groups that may read one of some topics, or all if there are no topics.
+// measureShares fills in the lags of share groups. Unless topics is empty, it drops the groups that read none of those
+// topics. A group whose progress can't be read is kept, because it may read them.
 func (in *Inspector) measureShares(ctx context.Context, groups []client.KafkaGroup, topics []string) []client.KafkaGroup {
 	isWanted := func(p delivery.Partition) bool { return slices.Contains(topics, p.Key.Topic) }
 	in.eachShare(len(groups), func(logs *topiclog.Client, i int) {
