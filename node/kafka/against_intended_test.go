@@ -166,6 +166,26 @@ var intended = []intention{
 		reason: "The member doesn't hold the record. Kafka says so only until all earlier records are finished too.",
 	},
 	{
+		step: "share-returns: late, but alone", kafka: "INVALID_RECORD_STATE", we: "0",
+		reason: "A lock ends only when another member takes its record, so work that is done needn't be repeated.",
+	},
+	{
+		step: "share-attempts: the largest answers of *", field: "ShareFetch", we: "[8 *1]",
+		reason: "A record comes alone in its last two attempts. Kafka halves its answers, and only the last attempt is sure to be alone.",
+	},
+	{
+		step: "share-sessions: a long group name", field: "ShareFetch.ErrorCode|ShareFetch.AcquisitionLockTimeoutMillis", we: "INVALID_GROUP_ID|0",
+		reason: "No group can have that name here.",
+	},
+	{
+		step: "share-sessions: a second member on the connection", we: "SHARE_SESSION_NOT_FOUND|0",
+		reason: "A connection has one session, so the limit on connections also limits sessions. Clients give each member its own.",
+	},
+	{
+		step: "share-letter-topics: too large for the topic", kafka: "0/3:0", we: "0/3:20000",
+		reason: "Kafka drops the content of a dead letter that exceeds its topic's max.message.bytes. We keep it.",
+	},
+	{
 		step: "share-limits: a part of a batch", field: "ShareFetch", we: "5 *",
 		reason: "We keep to max_records in both modes, where Kafka by default hands out whole batches.",
 	},
@@ -178,7 +198,7 @@ var intended = []intention{
 		reason: "Our limit counts the open records, and not their distance, so a slow job holds up no others.",
 	},
 	{
-		step:   "share-acks: a*|share-sessions: all are accepted|share-offsets: at the end|share-offsets: all topics|share-dead-letters: at the end",
+		step:   "share-acks: a*|share-sessions: all are accepted|share-*: at the end|share-offsets: all topics|share-offsets: the lag *",
 		field:  "DescribeShareGroupOffsets.*.StartOffset",
 		reason: "Kafka stores the offset from before an acknowledgement, so it trails. The lags are the same.",
 	},

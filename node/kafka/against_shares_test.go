@@ -38,6 +38,8 @@ type sharer struct {
 	topic string
 	// memberEpoch is the epoch in its heartbeats.
 	memberEpoch int32
+	// changes counts the calls of reconfigure.
+	changes int32
 }
 
 // shareGroup returns the name of a group that begins at the oldest record, unless its settings say otherwise.
@@ -217,6 +219,9 @@ func shareSessionsScript(s *side) {
 	ann.compare("acknowledging with the first fetch", ann.fetch(10, acks(0, 0, ackAccept)))
 	fetch("no member", func(r *kmsg.ShareFetchRequest) { r.MemberID = new("") })
 	fetch("no group", func(r *kmsg.ShareFetchRequest) { r.GroupID = nil })
+	s.ask("a long group name", edited(ann.fetch(10), func(r *kmsg.ShareFetchRequest) {
+		r.GroupID, r.Topics = new(s.name(strings.Repeat("g", 300))), nil
+	}))
 	ann.call(ann.fetch(10))
 	fetch("a later epoch", func(r *kmsg.ShareFetchRequest) { r.ShareSessionEpoch += 5 })
 	s.try(kafka.Produce(orders, 0, kafka.Batch(compressedWith(kgo.Lz4Compression()), "a", "b", strings.Repeat("c", 100))))
@@ -243,6 +248,10 @@ func shareSessionsScript(s *side) {
 	ann.compare("closing", closing(ann.acknowledge(acks(2, 2, ackAccept))))
 	ann.awaitLag("all are accepted", 0)
 	fetch("a closed session", func(r *kmsg.ShareFetchRequest) { r.ShareSessionEpoch = 1 })
+	ann.epoch = 0
+	ann.call(ann.fetch(10))
+	fetch("a negative partition", func(r *kmsg.ShareFetchRequest) { r.Topics[0].Partitions[0].Partition = -1 })
+	fetch("a second member on the connection", func(r *kmsg.ShareFetchRequest) { r.MemberID, r.ShareSessionEpoch, r.Topics = new("bob"), 0, nil })
 }
 
 func shareAcksScript(s *side) {
@@ -277,11 +286,14 @@ func shareReturnsScript(s *side) {
 	bob.own.Close()
 	eve.take("after a lost connection", 2)
 
+	slow := s.sharer(s.shareGroup("slow", "share.record.lock.duration.ms=1000"), "ann", orders, 1)
+	slow.take("alone, with a short lock", 3)
 	group = s.shareGroup("hasty", "share.record.lock.duration.ms=1000")
 	ann, bob = s.sharer(group, "ann", orders, 1), s.sharer(group, "bob", orders, 1)
 	ann.take("with a short lock", 3)
 	bob.take("after the lock", 3)
 	ann.compare("too late", ann.acknowledge(acks(0, 2, ackAccept)))
+	slow.compare("late, but alone", slow.acknowledge(acks(0, 2, ackAccept)))
 }
 
 func shareRenewalsScript(s *side) {
@@ -348,6 +360,8 @@ func shareStartsScript(s *side) {
 	s.fill(orders, 0, "f")
 	s.try(deleteRecordsOf(orders, 0, 5))
 	s.sharer(early.group, "bob", orders, 1).take("after a trim of unread records", 1)
+	s.try(deleteRecordsOf(orders, 0, 6))
+	s.sharer(s.shareGroup("empty"), "ann", orders, 1).takeRest("after a trim of all records")
 	s.sharer(s.shareGroup("late", "share.auto.offset.reset=latest"), "ann", orders, 1).awaitStart("latest")
 }
 
@@ -408,6 +422,7 @@ func shareOffsetsScript(s *side) {
 	s.ask("an unknown topic", shareOffsetsOf(group, s.name("nil"), 0))
 	ann.take("at first", 3)
 	ann.compare("closing", closing(ann.acknowledge(acks(0, 2, ackAccept))))
+	ann.own.Close() // only then does Kafka's broker forget where the group is
 	ann.awaitLag("at the end", 0)
 	s.ask("all topics", edited(shareOffsetsOf(group, orders), func(r *kmsg.DescribeShareGroupOffsetsRequest) { r.Groups[0].Topics = nil }))
 	s.ask("moving with a member", shareMoveOf(group, orders, 0, 1))
@@ -420,6 +435,15 @@ func shareOffsetsScript(s *side) {
 	ann.awaitLag("after the move", 2)
 	s.ask("deleting", remove(group, orders, s.name("nil")))
 	s.ask("after the deletion", shareOffsetsOf(group, orders, 0))
+	bob := s.sharer(group, "bob", orders, 1)
+	bob.settle(ackAccept, bob.take("after the deletion, from the start", 3))
+	bob.awaitLag("the lag without records", 0)
+	s.fill(orders, 0, "d")
+	bob.awaitLag("the lag with a new record", 1)
+	locked := bob.take("the new record", 1)
+	bob.awaitLag("the lag with a locked record", 1)
+	bob.settle(ackReject, locked)
+	bob.awaitLag("the lag with a rejected record", 0)
 	s.ask("moving a new group", shareMoveOf(s.name("new"), orders, 0, 2))
 	s.sharer(s.name("new"), "ann", orders, 1).take("in the new group", 1)
 }
@@ -445,7 +469,7 @@ func shareSettingsScript(s *side) {
 }
 
 func shareDeadLettersScript(s *side) {
-	orders, letters := s.topic("orders", 1, keepAll), s.topic("letters", 1, keepAll, "errors.deadletterqueue.group.enable=true")
+	orders, letters := s.topic("orders", 1, keepAll), s.topic("letters", 1, keepAll, takesLetters)
 	s.fill(orders, 0, "a", "b", "c")
 	count := int64(0)
 	for _, copies := range []string{"true", "false"} {
