@@ -23,6 +23,7 @@ import (
 // effect twice. Both programs start runs and advance those of the other, and no run may be parked or change its path.
 // The topic of the release's partition actors must have leaders at each step, and after a crash at the end.
 // Each restarted node must lead a tracked topic with all the events that were acknowledged.
+// A queue must wait for the last node, and share groups must be refused until then. Both must then get all earlier records.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
 	await.Long(t)
@@ -31,6 +32,7 @@ func TestUpgrade(t *testing.T) {
 	c.programs = previous
 	c.flags = []string{"-partitions", "3"}
 	c.enableParts(last)
+	queues := c.enableQueues()
 	c.start(c.members...)
 	c.wait(c.members[0], 3)
 	if got := c.featureLevel(c.members[0]); got != featurelevel.Floor {
@@ -40,6 +42,7 @@ func TestUpgrade(t *testing.T) {
 	c.store(batches[0])
 	c.rememberTopic()
 	numbers := c.startNumbers()
+	queues.start()
 	load := c.startLoad(last.level)
 	load.served()
 	runs := upgradedRuns{c: c, patterns: sagaPatterns(last.level)}
@@ -64,6 +67,11 @@ func TestUpgrade(t *testing.T) {
 		c.topicGoesOn(m, c.members)
 		numbers.goOnAt(m)
 		c.servesOnce(m)
+		if level > last.level {
+			queues.work()
+		} else {
+			queues.wait(m, with == next)
+		}
 		switch {
 		case level > last.level:
 			runs.finish()

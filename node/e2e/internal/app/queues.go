@@ -26,3 +26,15 @@ func init() {
 		return wrapperspb.Int64(int64(at.Offset)), err
 	}
 }
+
+// APP_QUEUE_OF names a topic that the node's settings store. Its queue "counting" adds 1 to the counter that a job names.
+func init() {
+	topic := os.Getenv("APP_QUEUE_OF")
+	if topic == "" {
+		return
+	}
+	kinds = append(kinds, consumer.Queue("counting", topic, func(ctx context.Context, n ringactor.Node, job consumer.Job) error {
+		_, err := ringactor.Request[number](ctx, n, counters, string(job.Data), wrapperspb.Int64(1), request{ID: 1}.options()...)
+		return err
+	}))
+}
