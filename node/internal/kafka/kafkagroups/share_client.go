@@ -180,5 +180,8 @@ func (c *Client) deleteShareGroup(ctx context.Context, group string) error {
 	if err == nil {
 		_, err = c.ask(ctx, group, &groupspb.Delete{HasWaited: true, HasNoQueue: true})
 	}
+	if errors.Is(err, NotEmpty) { // the state is gone, so a member that has joined meanwhile is the first of a new group
+		return nil
+	}
 	return err
 }
