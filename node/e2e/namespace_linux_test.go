@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"golang.org/x/net/dns/dnsmessage"
 )
@@ -60,7 +61,11 @@ func inNamespaceWith(t *testing.T, folder string, test func(*network)) {
 		}
 		report("needs unshare with user namespaces, ip, tc and nft: %v: %s", err, out)
 	}
-	cmd := unshare(os.Args[0], "-test.v", "-test.timeout=15m", "-test.run=^"+t.Name()+"$")
+	var timeout time.Duration // the inner process times out first, so that its output is shown
+	if deadline, ok := t.Deadline(); ok {
+		timeout = time.Until(deadline) * 9 / 10
+	}
+	cmd := unshare(os.Args[0], "-test.v", fmt.Sprint("-test.timeout=", timeout), "-test.run=^"+t.Name()+"$")
 	cmd.Env = append(cmd.Env, namespaceEnvironment+"="+mustBuild(t, folder))
 	out, err := cmd.CombinedOutput()
 	if err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()) {
