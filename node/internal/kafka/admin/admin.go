@@ -43,6 +43,8 @@ type Handlers struct {
 	Meters   *meters.Meters
 	Tokens   *access.Tokens
 	SetRates kafkalink.RateSetter
+	// IsOwnTopic is the field of kafkalink.Host.
+	IsOwnTopic func(topic string) bool
 	// Changes has ChangesAtOnce turns.
 	Changes *fairshare.Turns
 }

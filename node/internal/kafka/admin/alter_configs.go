@@ -99,7 +99,7 @@ func (h *Handlers) alterTopic(ctx context.Context, c *wire.Call, a alteration, o
 			return err
 		}
 	}
-	d, _, err := h.Topics.Outline(ctx, a.ResourceName)
+	d, partitions, err := h.Topics.Outline(ctx, a.ResourceName)
 	if err != nil {
 		return err
 	}
@@ -122,7 +122,7 @@ func (h *Handlers) alterTopic(ctx context.Context, c *wire.Call, a alteration, o
 	case update == topic.Update{}:
 		return nil
 	case options.onlyChecks:
-		return h.checkDestination(change.Topic)
+		return h.checkTieringChange(d, partitions, change.Topic)
 	}
 	return asConfigError(h.Node.Topics().Update(ctx, d.Name, update))
 }

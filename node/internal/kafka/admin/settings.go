@@ -146,11 +146,3 @@ func asConfigError(err error) error {
 	}
 	return err
 }
-
-// checkDestination is for a request that only validates, and so never reaches the controller's check of tiered storage.
-func (h *Handlers) checkDestination(t kafkasettings.Topic) error {
-	if t.IsTiered() && h.Node.Config().Backup.To == "" {
-		return errcode.Refuse(kerr.InvalidConfig, "the topic can have no tiered storage, because this node lacks the setting backup.to")
-	}
-	return nil
-}

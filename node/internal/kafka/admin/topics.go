@@ -78,15 +78,17 @@ func (h *Handlers) createTopic(ctx context.Context, c *wire.Call, t kmsg.CreateT
 	factor := cmp.Or(max(int(t.ReplicationFactor), 0), defaults.Partitioning.ReplicationFactor)
 	in := h.inheritance()
 	settings, err := newSettings(t.Configs, factor, in)
-	if err == nil && onlyCheck {
-		err = h.checkDestination(settings.Topic)
-	}
 	// Frameworks create their topics at each start, and go on only after "already exists", so that comes first.
 	if err := cmp.Or(h.checkNameIsFree(ctx, t.Topic), err, checkPlacement(view, t, factor)); err != nil {
 		return newTopic{}, err
 	}
 	created := newTopic{Topic: settings.Topic, partitions: cmp.Or(max(int(t.NumPartitions), 0), defaults.Kafka.CreatePartitions, 1), exists: !onlyCheck}
 	created.Settings = kafkasettings.WithDefaults(settings.Settings, defaults.LogDefaults, false) // as the controller will add them
+	if onlyCheck {
+		if err := h.checkNewTiering(t.Topic, created.Topic); err != nil {
+			return newTopic{}, err
+		}
+	}
 	config := topic.Config{
 		Partitions:        created.partitions,
 		ReplicationFactor: max(int(t.ReplicationFactor), 0),

@@ -59,6 +59,8 @@ type Host struct {
 	SetRates    RateSetter
 	// LocalSecrets prove the node's own user. It may be nil.
 	LocalSecrets *localsecret.Secrets
+	// IsOwnTopic reports whether the node's app stores the data of a topic itself. It may be nil.
+	IsOwnTopic func(topic string) bool
 }
 
 // RateSetter changes a user's bytes a second. A nil rate stays, and 0 removes one. It fails with a *client.Error if the
