@@ -73,10 +73,13 @@ type jobs [lanes]struct {
 	cancel    func() // nil unless a job runs
 	notBefore time.Duration
 	failure   error
+	// isQueued means that the partition waits for a slot of the lane.
+	isQueued bool
 }
 
 type jobEnded struct {
-	of   *jobs
+	by   *archiver
+	of   *tiered
 	lane lane
 	err  error
 }
@@ -112,17 +115,21 @@ type tiered struct {
 
 // archiver is the actor that works for all tiered logs of a node. It keeps nothing that matters: after each job it
 // compares the leader's report with the index again.
+//
+// It goes through all partitions only once in a lookInterval. A report or the end of a job costs the same however many
+// there are, because a partition that finds a lane full joins its queue, and gets a free slot in that order.
 type archiver struct {
 	*Node
 	env    actors.Env
 	meters archiverMeters
 	alarm  actors.Alarm
 
-	// all is sorted by key. Its partitions take turns, and next is the index of the one that comes first.
+	// all is sorted by key.
 	all     []*tiered
-	next    int
 	running [lanes]int
-	own     jobs
+	queues  [lanes][]*tiered
+	// own has the jobs of the node itself.
+	own tiered
 	// logs is nil until the first upload.
 	logs Logs
 
@@ -139,15 +146,16 @@ func (a *archiver) Receive(ctx actor.Context) {
 		a.meters = newArchiverMeters(actors.Of(ctx).Metrics())
 	case *actor.Stopping, *actor.Restarting:
 		a.alarm.Stop()
-		a.own.cancel()
+		a.own.jobs.cancel()
 		for _, p := range a.all {
 			p.jobs.cancel()
 		}
 	case *Replica:
 		a.onReplica(ctx, m)
 	case *jobEnded:
-		a.onJobEnd(m)
-		a.advanceAll(ctx)
+		if m.by == a { // and not by this actor before a restart
+			a.onJobEnd(ctx, m)
+		}
 	case look:
 		a.alarm.Stop()
 		a.advanceAll(ctx)
@@ -167,6 +175,7 @@ func (a *archiver) onReplica(ctx actor.Context, m *Replica) {
 	i, isKnown := slices.BinarySearchFunc(a.all, key, func(p *tiered, key string) int { return cmp.Compare(p.key, key) })
 	if isKnown && (m.HasLeft || m.Epoch != a.all[i].Epoch) {
 		a.all[i].jobs.cancel()
+		a.all[i].Epoch = 0 // it may still be in a queue, or hear of the end of a job
 		a.all = slices.Delete(a.all, i, i+1)
 		isKnown = false
 	}
@@ -194,16 +203,24 @@ func (js *jobs) cancel() {
 }
 
 func (a *archiver) advanceAll(ctx actor.Context) {
-	state, first := a.State(), a.next
-	for i := range a.all {
-		at, uploads := (first+i)%len(a.all), a.running[uploading]
-		a.advance(ctx, a.all[at], state)
-		if a.running[uploading] > uploads {
-			a.next = at + 1
-		}
+	state := a.State()
+	for _, p := range a.all {
+		a.advance(ctx, p, state)
 	}
-	if a.isFree(&a.own, asking) {
+	if a.mayBegin(&a.own, asking) {
 		a.begin(ctx, &a.own, asking, a.nextRequest(state))
+	}
+}
+
+// advanceQueue fills the free slots of a lane. Partitions that turn out to have no work just leave the queue.
+func (a *archiver) advanceQueue(ctx actor.Context, l lane) {
+	state := a.State()
+	for len(a.queues[l]) > 0 && a.running[l] < slotsOf[l] {
+		p := a.queues[l][0]
+		a.queues[l][0] = nil
+		a.queues[l] = a.queues[l][1:]
+		p.jobs[l].isQueued = false
+		a.advance(ctx, p, state)
 	}
 }
 
@@ -217,43 +234,50 @@ func (a *archiver) advance(ctx actor.Context, p *tiered, state *archive.State) {
 		p.wokenFor = [2]uint64{x.Revision, state.Revision}
 		p.Wake()
 	}
-	if a.isFree(&p.jobs, editing) {
-		a.begin(ctx, &p.jobs, editing, a.nextEdit(p, x, state))
+	if a.mayBegin(p, editing) {
+		a.begin(ctx, p, editing, a.nextEdit(p, x, state))
 	}
 	if x == nil || x.Err != nil || x.Revision != p.Revision {
 		return
 	}
-	if a.isFree(&p.jobs, expiring) {
-		a.begin(ctx, &p.jobs, expiring, a.nextExpiry(p, x))
+	if a.mayBegin(p, expiring) {
+		a.begin(ctx, p, expiring, a.nextExpiry(p, x))
 	}
-	if a.isFree(&p.jobs, uploading) {
-		a.begin(ctx, &p.jobs, uploading, a.nextUpload(p, x, state))
+	if a.mayBegin(p, uploading) {
+		a.begin(ctx, p, uploading, a.nextUpload(p, x, state))
 	}
 }
 
-func (a *archiver) isFree(js *jobs, l lane) bool {
-	return js[l].cancel == nil && a.running[l] < slotsOf[l] && a.env.Boot() >= js[l].notBefore
+// mayBegin reports whether a partition can have a job in a lane now. If it only lacks a slot, it joins the lane's queue.
+func (a *archiver) mayBegin(p *tiered, l lane) bool {
+	j := &p.jobs[l]
+	if j.cancel != nil || a.env.Boot() < j.notBefore {
+		return false
+	}
+	isFull := a.running[l] >= slotsOf[l]
+	if isFull && !j.isQueued {
+		j.isQueued = true
+		a.queues[l] = append(a.queues[l], p)
+	}
+	return !isFull
 }
 
 // begin accepts nil for no work.
-func (a *archiver) begin(ctx actor.Context, js *jobs, l lane, w work) {
+func (a *archiver) begin(ctx actor.Context, p *tiered, l lane, w work) {
 	if w == nil {
 		return
 	}
 	root, self := a.system.Root, ctx.Self()
 	a.running[l]++
-	js[l].cancel = actors.Go(ctx, timeoutOf[l], func(ctx context.Context) {
-		ended := &jobEnded{of: js, lane: l, err: errors.New("it has panicked")}
+	p.jobs[l].cancel = actors.Go(ctx, timeoutOf[l], func(ctx context.Context) {
+		ended := &jobEnded{by: a, of: p, lane: l, err: errors.New("it has panicked")}
 		defer root.Send(self, ended)
 		ended.err = w(ctx)
 	})
 }
 
-func (a *archiver) onJobEnd(m *jobEnded) {
-	j := &m.of[m.lane]
-	if j.cancel == nil { // it belongs to this actor before a restart
-		return
-	}
+func (a *archiver) onJobEnd(ctx actor.Context, m *jobEnded) {
+	j := &m.of.jobs[m.lane]
 	a.running[m.lane]--
 	j.cancel()
 	j.cancel, j.failure = nil, m.err
@@ -264,6 +288,8 @@ func (a *archiver) onJobEnd(m *jobEnded) {
 		a.meters.errors.Add(1)
 		j.notBefore = a.env.Boot() + failurePause
 	}
+	a.advanceQueue(ctx, m.lane)
+	a.advance(ctx, m.of, a.State())
 }
 
 // hasPassed reports whether a pause is over that began at a time of Env.Boot, or never.

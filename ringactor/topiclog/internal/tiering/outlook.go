@@ -91,10 +91,10 @@ func (a *archiver) report(ctx actor.Context) {
 	var first, waiting *tiered
 	state, why, stuck := a.State(), "", 0
 	for _, p := range a.all {
-		x := a.IndexAt(p.key)
 		if p.Epoch == 0 {
 			continue
 		}
+		x := a.IndexAt(p.key)
 		if x != nil {
 			archived += x.Bytes()
 			pending += p.PendingBytes
