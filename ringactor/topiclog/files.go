@@ -14,5 +14,6 @@ import (
 func Files(dir string) storage.Storage { return segments.InDirectory(dir) }
 
 // FilesOn is [Files] for simulated tests: it stores the same format on the disk that it gets for each node, such as a
-// testkit.AppDisk. Its segments have only 4 KiB, so that a short test creates and deletes many of them.
-func FilesOn(disk func(topic.Host) storage.Disk) storage.Storage { return segments.OnDisk(disk) }
+// testkit.AppDisk. Its segments have only 4 KiB, so that a short test creates and deletes many of them. It forgets
+// its caches whenever a node starts, so all nodes and seeds of a test may share it.
+func FilesOn(disk func(topic.Host) storage.Disk) storage.Storage { return segments.Simulated(disk) }

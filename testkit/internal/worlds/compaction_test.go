@@ -45,11 +45,9 @@ type compaction struct {
 func TestCompaction(t *testing.T) {
 	await.Medium(t)
 	var c *compaction
-	disk := func(h topic.Host) storage.Disk { return c.Node(int(h.Node)).AppDisk() }
-	// Each start gets a new storage, because a cache that outlives a seed would change the reads of the next.
-	kinds := func(int) []ringactor.Kind { return []ringactor.Kind{topiclog.Topics("*", topiclog.FilesOn(disk))} }
+	files := topiclog.FilesOn(func(h topic.Host) storage.Disk { return c.Node(int(h.Node)).AppDisk() })
 	testkit.Run(t, testkit.Scenario{
-		Nodes: 4, For: time.Millisecond, KindsOf: kinds,
+		Nodes: 4, For: time.Millisecond, Kinds: []ringactor.Kind{topiclog.Topics("*", files)},
 		Configure: func(_ int, cfg *node.Config) { cfg.Raft.Profile = "" },
 		Setup: func(w *testkit.World) {
 			c = &compaction{logBackups: &logBackups{World: w, rand: w.Rand("compaction"), stored: memory.Bucket{}}}
