@@ -202,9 +202,9 @@ func (a *tieredWorld) audit() {
 	}
 }
 
-func (a *tieredWorld) auditLog(l *tieredLog) {
+// auditLog returns the events that a reader sees.
+func (a *tieredWorld) auditLog(l *tieredLog) (events []topiclog.Event) {
 	var at topiclog.Cursor
-	var events []topiclog.Event
 	began := a.Now()
 	a.insist(archiveReadable, func(ctx context.Context, n *node.Node) error {
 		logs := topiclog.NewClient(n)
@@ -227,6 +227,7 @@ func (a *tieredWorld) auditLog(l *tieredLog) {
 	if len(events) > 0 && l.maxAge == 0 && l.maxBytes == 0 && len(l.harmed) == 0 {
 		a.checkSearches(l, events)
 	}
+	return events
 }
 
 // checkSearches gets all events that a reader sees of a log.

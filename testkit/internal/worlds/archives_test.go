@@ -51,6 +51,8 @@ type tieredWorld struct {
 	// settings has each node's settings for backups.
 	settings map[int]config.Backup
 	*tieredBuckets
+	// readers run on each node from its next start.
+	readers []ringactor.Kind
 
 	// logs has the model of each topic that exists.
 	logs     map[string]*tieredLog
@@ -99,17 +101,20 @@ func runTiered(t *testing.T, drills func(*tieredWorld)) {
 
 func tieredScenario(t *testing.T, run func(*tieredWorld)) {
 	t.Helper()
-	var world *testkit.World
-	disk := func(h topic.Host) storage.Disk { return world.Node(int(h.Node)).AppDisk() }
-	// Each start gets a new storage, because a cache that outlives a seed would change the reads of the next.
-	kinds := func(int) []ringactor.Kind { return []ringactor.Kind{topiclog.Topics("*", topiclog.FilesOn(disk))} }
+	var a *tieredWorld
+	files := topiclog.FilesOn(func(h topic.Host) storage.Disk { return a.Node(int(h.Node)).AppDisk() })
 	dir := t.TempDir()
 	testkit.Run(t, testkit.Scenario{
-		For: time.Millisecond, KindsOf: kinds,
+		For: time.Millisecond, Kinds: []ringactor.Kind{topiclog.Topics("*", files)},
+		KindsOf: func(int) []ringactor.Kind {
+			if a == nil || a.Stopped() { // the nodes start before Setup
+				return nil
+			}
+			return a.readers
+		},
 		Configure: func(_ int, cfg *node.Config) { cfg.Raft.Profile = "" },
 		Setup: func(w *testkit.World) {
-			world = w
-			a := &tieredWorld{World: w, rand: w.Rand("archives"), dir: dir, logs: map[string]*tieredLog{}}
+			a = &tieredWorld{World: w, rand: w.Rand("archives"), dir: dir, logs: map[string]*tieredLog{}}
 			a.tieredBuckets = newTieredBuckets()
 			run(a)
 		},
