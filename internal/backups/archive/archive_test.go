@@ -9,6 +9,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"os"
+	"reflect"
 	"runtime"
 	"slices"
 	"strings"
@@ -145,6 +146,43 @@ func TestGoldenDataOpens(t *testing.T) {
 	l.wantEvents(1, 0, 15)
 	if s := l.survey(); len(s.Losses)+len(s.Unlisted)+len(s.Foreign) > 0 || l.Index.Released != 15 || l.Index.GapAt(20) == nil {
 		t.Errorf("the survey of %+v is %+v", l.Index, s)
+	}
+}
+
+// goldenMetadata is a copy of the metadata that has the state of format1-state.json.
+type goldenMetadata struct {
+	Metadata
+	state []byte
+}
+
+func (goldenMetadata) Cluster() string         { return "c2" }
+func (m goldenMetadata) Get(key string) Record { return Record{Key: key, Value: m.state, Revision: 1} }
+
+// A field of the state that a later version didn't find would end a pause, or let the disks drop events after a loss.
+func TestGoldenStateOpens(t *testing.T) {
+	value, err := os.ReadFile("testdata/format1-state.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := &State{
+		Cluster: "c2", Owner: "c2", To: "f1", Marker: 1<<63 + 1, SeenBy: []uint64{1, 3}, Key: 1<<63 + 2, SavedKeys: "f2",
+		Pause: "paused", Rule: "a rule", Loss: "a loss", AcceptsMissing: true, Error: "failed", Adopted: []string{"c1"},
+		CheckWanted: true, Revision: 1,
+		Check: Check{
+			Began: time.Minute, Ended: 1_800_000_000, Error: "stuck", ClaimedBy: []string{"c3"}, BorrowedBytes: 5,
+			Absent: []string{"c4"}, Abandoned: []string{"c5"}, SparedFor: []string{"c6"}, Strays: 2, Stray: "a stray",
+		},
+	}
+	if got := (&Catalog{Metadata: goldenMetadata{state: value}}).State(); !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+func TestGoldenMarkersAreFound(t *testing.T) {
+	b := bucket.Directory("testdata/markers1")
+	isHere, claimedBy, err := Markers(t.Context(), b, "c1")
+	if err := errors.Join(err, CheckMarker(t.Context(), b, "c1", 0xabc)); err != nil || !isHere || !slices.Equal(claimedBy, []string{"c2"}) {
+		t.Errorf("the folder is here: %t, and claimed by %q: %v", isHere, claimedBy, err)
 	}
 }
 
