@@ -23,7 +23,8 @@ type Archives struct {
 	Checked time.Time `json:"checked,omitzero"`
 }
 
-// ArchivedTopic sums up the partitions of a tiered topic. Sizes are those of one copy on a disk.
+// ArchivedTopic has the totals of all partitions of a tiered topic. Its sizes count one replica, and are those that the
+// records have on a disk, before the archive compresses them.
 type ArchivedTopic struct {
 	Topic      string `json:"topic"`
 	TopicID    string `json:"topic_id"`

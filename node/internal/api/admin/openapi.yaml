@@ -4397,7 +4397,7 @@ components:
         deleted: {type: boolean, description: '`deleted` means that the topic no longer exists. Its archive goes once no kept restore point has it.'}
       type: object
       required: [topic, topic_id, partitions, local_bytes, archived_bytes, pending_bytes, unreleased_bytes]
-      description: ArchivedTopic sums up the partitions of a tiered topic. Sizes are those of one copy on a disk.
+      description: ArchivedTopic has the totals of all partitions of a tiered topic. Its sizes count one replica, and are those that the records have on a disk, before the archive compresses them.
     Archives:
       properties:
         topics:
