@@ -44,6 +44,8 @@ type tieredBuckets struct {
 	failures float64       // the share of requests that fail
 	delay    time.Duration // their mean time
 	isFull   bool
+	// gets counts the reads of sections that are under way, and mostGets is its highest value.
+	gets, mostGets int
 	// held has the nodes whose uploads of sections are stored, but get no answer yet.
 	held map[int]bool
 
@@ -107,6 +109,11 @@ func (b *tieredBucket) request(ctx context.Context, do func(memory.Bucket)) erro
 }
 
 func (b *tieredBucket) Get(ctx context.Context, name string, offset, length int64) (data []byte, missing error) {
+	if a := b.of; isOfLog(name) {
+		a.gets++
+		a.mostGets = max(a.mostGets, a.gets)
+		defer func() { a.gets-- }()
+	}
 	if err := b.request(ctx, func(s memory.Bucket) { data, missing = s.Get(ctx, name, offset, length) }); err != nil {
 		return nil, err
 	}

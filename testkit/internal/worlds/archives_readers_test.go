@@ -12,6 +12,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
+	"github.com/hupe1980/rivven-cluster/internal/testhooks/lowered"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor"
@@ -76,6 +77,41 @@ func TestArchiveConsumers(t *testing.T) {
 			}
 			return nil
 		})
+	})
+}
+
+// The first reader leaves a whole window of extents in the node's cache, which the second has no use for.
+func TestArchiveIsFetchedAheadAfterAReaderHasLeft(t *testing.T) {
+	const name, records = "archives: a node fetches ahead of each reader", 600
+	await.Long(t)
+	tieredScenario(t, func(a *tieredWorld) {
+		var limits lowered.Limits
+		limits[lowered.ArchiveExtentBytes] = 100 // one for each record
+		a.startScheduleWith(limits, 2*time.Second, time.Minute)
+		a.create(keptTopic, topic.Config{ReplicationFactor: 1}, topic.Settings{"log.compression": "none"})
+		l := a.logs[keptTopic]
+		for range records {
+			a.insist(name, func(ctx context.Context, n *node.Node) error {
+				_, err := topiclog.NewClient(n).AppendRecords(ctx, l.name, 0, nil, topiclog.Record{Data: make([]byte, 200)})
+				return err
+			})
+		}
+		a.update(l.name, topic.Settings{"log.local_age": "1s"})
+		a.awaitDropped(l, records-1)
+		a.delay = 50 * time.Millisecond
+		for _, from := range []uint64{0, records - 200} {
+			a.mostGets = 0
+			a.insist(name, func(ctx context.Context, _ *node.Node) error {
+				for e, err := range topiclog.NewClient(a.Node(1).Running()).Read(ctx, l.name, 0, topiclog.Cursor{TopicID: l.id, Offset: from}) {
+					if err != nil || e.Offset == from+150 {
+						return err
+					}
+				}
+				return nil
+			})
+			a.Require(name, a.mostGets >= 16, "the reader from offset %d has at most %d downloads at once", from, a.mostGets)
+			a.RunFor(2 * time.Second)
+		}
 	})
 }
 

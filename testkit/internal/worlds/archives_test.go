@@ -128,6 +128,10 @@ func (a *tieredWorld) startSchedule(every, keep time.Duration) {
 	limits[lowered.ArchiveExtentBytes] = 1 << (7 + a.rand.IntN(4))
 	limits[lowered.ArchiveFanout] = 2 + a.rand.Int64N(3)
 	limits[lowered.ArchiveKeyLifetime] = int64(5*time.Second) << a.rand.IntN(4)
+	a.startScheduleWith(limits, every, keep)
+}
+
+func (a *tieredWorld) startScheduleWith(limits lowered.Limits, every, keep time.Duration) {
 	a.settings = map[int]config.Backup{}
 	for _, n := range a.Nodes() {
 		a.settings[n.ID()] = config.Backup{To: firstDestination, Every: every, Keep: keep}

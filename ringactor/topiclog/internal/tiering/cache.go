@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// cacheBytes limits all parts. aheadBytes of them may be fetched before a reader asks, and windowBytes for one log.
+	// cacheBytes limits all parts. aheadBytes of them may be fetched before a reader asks, and windowBytes for one stream.
 	cacheBytes, aheadBytes, windowBytes = 128 << 20, 64 << 20, 32 << 20
 	// leastBytes is the least that a part counts, so that small sections don't cause thousands of requests at once.
 	leastBytes = 256 << 10
@@ -80,8 +80,17 @@ type item struct {
 	startedAt, doneAt, usedAt time.Duration
 	// isAhead means that no reader has asked for it yet.
 	isAhead bool
+	stream  *stream
 	// window is how far to fetch ahead once a reader gets to this extent, or 0 if that has been done.
 	window int64
+}
+
+// A stream is an extent to which a reader has come by itself, and all that is fetched ahead of it, directly or not. The
+// streams share aheadBytes, and not the logs: a slow reader, or one that has left, would use up the share of its log,
+// and the other readers of that log would then wait for each extent.
+type stream struct {
+	// ahead counts its items that no reader has asked for yet.
+	ahead int64
 }
 
 // cache is the actor that downloads parts of archives for all readers of a node, and keeps them for a moment.
@@ -100,9 +109,8 @@ type cache struct {
 	byUse     list.List
 	queue     []*item
 	downloads int
-	// bytes counts the items that aren't queued, and ahead those that are ahead, in all and by log.
-	bytes, ahead int64
-	aheadOf      map[logcopy.Key]int64
+	// bytes counts the items that aren't queued, and ahead those that are ahead. streams counts the streams with such items.
+	bytes, ahead, streams int64
 
 	// failure is the last error since failingSince, which is 0 after a success.
 	failure                error
@@ -114,7 +122,7 @@ func (c *cache) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *actor.Started:
 		metrics := actors.Of(ctx).Metrics()
-		c.env, c.items, c.aheadOf = actors.EnvOf(ctx), map[archive.PartID]*item{}, map[logcopy.Key]int64{}
+		c.env, c.items = actors.EnvOf(ctx), map[archive.PartID]*item{}
 		c.read = metrics.Counter("rivven_archive_read_bytes_total", "Bytes of logs that this node has read from the archive.")
 		c.size = metrics.Gauge("rivven_archive_cache_bytes", "Memory of the archived events that this node keeps for its readers; at most about 128 MiB.")
 		return
@@ -164,9 +172,9 @@ func (c *cache) find(id archive.PartID) *item {
 	return it
 }
 
-func (c *cache) add(p archive.Part, window int64) *item {
+func (c *cache) add(p archive.Part, s *stream, window int64) *item {
 	p.Bytes = max(p.Bytes, leastBytes)
-	it := &item{Part: p, startedAt: c.env.Boot(), usedAt: c.env.Boot(), window: min(window, windowBytes)}
+	it := &item{Part: p, stream: s, startedAt: c.env.Boot(), usedAt: c.env.Boot(), window: min(window, windowBytes)}
 	it.place = c.byUse.PushBack(it)
 	c.items[p.ID] = it
 	return it
@@ -186,9 +194,9 @@ func (c *cache) endAhead(it *item) {
 	}
 	it.isAhead = false
 	c.ahead -= it.Bytes
-	c.aheadOf[it.ID.Log] -= it.Bytes
-	if c.aheadOf[it.ID.Log] == 0 {
-		delete(c.aheadOf, it.ID.Log)
+	it.stream.ahead -= it.Bytes
+	if it.stream.ahead == 0 {
+		c.streams--
 	}
 }
 
@@ -199,7 +207,7 @@ func (c *cache) onGet(ctx actor.Context, m *get) {
 		return
 	}
 	if it == nil {
-		it = c.add(m.Part, 2*max(m.Bytes, leastBytes))
+		it = c.add(m.Part, &stream{}, 2*max(m.Bytes, leastBytes))
 		it.isBrief = m.isBrief
 		c.queue = append(c.queue, it)
 	}
@@ -283,11 +291,12 @@ func (c *cache) onDownloaded(ctx actor.Context, m *downloaded) {
 // left to the reader's next extent.
 func (c *cache) readAhead(ctx actor.Context, m *readAhead) {
 	var window, left int64
+	var own *stream
 	r := &m.reader
 	r.Cache = func(_ context.Context, p archive.Part) (any, error) {
 		it := c.find(p.ID)
 		if it == nil && left > 0 {
-			c.fetchAhead(ctx, p, 0)
+			c.fetchAhead(ctx, p, own, 0)
 		}
 		if it == nil || !it.isDone {
 			return nil, ErrPending
@@ -304,10 +313,11 @@ func (c *cache) readAhead(ctx actor.Context, m *readAhead) {
 			if present == nil || present.window == 0 {
 				return
 			}
-			window, left, present.window = present.window, present.window, 0
+			own, window, left = present.stream, present.window, present.window
+			present.window = 0
 			continue
 		case err == nil && c.find(r.PartOf(e).ID) == nil:
-			c.fetchAhead(ctx, r.PartOf(e), 2*window)
+			c.fetchAhead(ctx, r.PartOf(e), own, 2*window)
 		}
 		left -= max(e.Bytes, leastBytes)
 		if left <= 0 {
@@ -316,17 +326,20 @@ func (c *cache) readAhead(ctx actor.Context, m *readAhead) {
 	}
 }
 
-// fetchAhead begins a download if there is room. The logs that are being read share that equally.
-func (c *cache) fetchAhead(ctx actor.Context, p archive.Part, window int64) {
-	bytes, own := max(p.Bytes, leastBytes), c.aheadOf[p.ID.Log]
-	hasShare := own == 0 || own+bytes <= aheadBytes/int64(len(c.aheadOf)+1)
+// fetchAhead begins a download if there is room. The streams share that equally, and leave a share for the next.
+func (c *cache) fetchAhead(ctx actor.Context, p archive.Part, s *stream, window int64) {
+	bytes := max(p.Bytes, leastBytes)
+	hasShare := s.ahead == 0 || s.ahead+bytes <= aheadBytes/(c.streams+1)
 	if !hasShare || c.ahead+bytes > aheadBytes || c.downloads >= maxAheadDownloads || len(c.queue) > 0 || !c.makeRoom(bytes) {
 		return
 	}
-	it := c.add(p, window)
+	it := c.add(p, s, window)
 	it.isAhead = true
+	if s.ahead == 0 {
+		c.streams++
+	}
+	s.ahead += bytes
 	c.ahead += bytes
-	c.aheadOf[p.ID.Log] += bytes
 	c.download(ctx, it)
 }
 
