@@ -4,9 +4,10 @@ package e2e
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"testing"
@@ -16,9 +17,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
+// oldMegabytes is three times a node's cache.
+const oldMegabytes = 400
+
 // BenchmarkArchive delays each request to the bucket by 50 ms. The results are the medians of costRounds rounds.
 func BenchmarkArchive(b *testing.B) {
-	const megabytes = 400 // three times a node's cache
+	const megabytes, cpuMetric = oldMegabytes, "process_cpu_seconds_total"
 	useStore(b)
 	c := newAppCluster(b, 3)
 	c.programs.app = ""
@@ -32,7 +36,9 @@ func BenchmarkArchive(b *testing.B) {
 	live := k.newTopic("live", 1)
 	for range costRounds {
 		results.add("MB a second, bare download", float64(bytes)/1e6/secondsOf(func() { k.download(sections) }))
+		spent := k.total(cpuMetric)
 		results.add("MB a second, one consumer", megabytes/secondsOf(func() { k.must(old.readWithGo(b.Context())) }))
+		results.add("the nodes' CPU seconds for a GB, one consumer", (k.total(cpuMetric)-spent)*1000/megabytes)
 		results.add("ms for 99% of live records, alone", live.latency())
 		ctx, stop := context.WithCancel(b.Context())
 		var reader sync.WaitGroup
@@ -47,15 +53,48 @@ func BenchmarkArchive(b *testing.B) {
 	for round := range 2 * costRounds {
 		setting := []string{"log.backup=true", "log.local_bytes=64MiB"}[round%2]
 		l := k.newTopic(fmt.Sprint("busy", round), 4, "--set", setting)
+		spent := k.total(cpuMetric)
 		results.add("MB written a second, "+setting, megabytes/secondsOf(func() { l.write(megabytes) }))
+		k.awaitPoints(2) // the uploads end
+		results.add("the nodes' CPU seconds for a GB written and uploaded, "+setting, (k.total(cpuMetric)-spent)*1000/megabytes)
 		k.command(k.members[0], "topics", "delete", l.name, "--accept-loss")
-		points := k.total("rivven_backup_points_total")
-		k.until("the uploads end", 2*patience, func(context.Context) error {
-			if k.total("rivven_backup_points_total") < points+2 {
-				return errors.New("there is no new point")
-			}
-			return nil
-		})
+	}
+	results.log(b)
+}
+
+// BenchmarkTieredKafka gives the consumer of BenchmarkArchive the same records from one Kafka broker with its test storage,
+// whose reads wait 50 ms too. That storage doesn't fetch ahead, so the size of a fetch decides the throughput.
+func BenchmarkTieredKafka(b *testing.B) {
+	libs := os.Getenv("KAFKA_LIBS")
+	if libs == "" {
+		b.Skip("needs a folder with Kafka's jars in $KAFKA_LIBS")
+	}
+	c, jars := &appCluster{cluster: newCluster(b, 0)}, filepath.Join(libs, "*")
+	_, err := stdoutOf("javac", "-proc:none", "-cp", jars, "-d", c.dir, filepath.Join("testdata", "DelayedStorage.java"))
+	c.must(err)
+	const delayed = `
+remote.log.storage.manager.class.name=DelayedStorage
+rsm.config.delay.ms=50
+remote.log.manager.task.interval.ms=500
+log.initial.task.delay.ms=0
+log.retention.check.interval.ms=500
+log.segment.delete.delay.ms=0
+`
+	broker := startTieredBroker(c, []string{"java", "-Xmx1g", "-cp", c.dir + ":" + jars}, delayed)
+	c.must(createThroughKafka(b.Context(), broker.client(), "old", 1, "remote.storage.enable=true", "local.retention.bytes=1", "segment.bytes=33554432"))
+	old, results := tieredKafkaOf(broker).topicNamed("old", 1), costResults{}
+	old.write(oldMegabytes)
+	c.until("the disk has only the active segment", patience, func(context.Context) error {
+		if segments, err := filepath.Glob(filepath.Join(c.dir, "kafka", "old-0", "*.log")); err != nil || len(segments) != 1 {
+			return fmt.Errorf("it has %q: %w", segments, err)
+		}
+		return nil
+	})
+	for _, mib := range []int32{16, 1} { // the fast ones warm the JVM up
+		for range costRounds {
+			seconds := secondsOf(func() { c.must(old.readWithGo(b.Context(), kgo.FetchMaxPartitionBytes(mib<<20))) })
+			results.add(fmt.Sprintf("MB a second, one consumer with fetches of %d MiB", mib), oldMegabytes/seconds)
+		}
 	}
 	results.log(b)
 }

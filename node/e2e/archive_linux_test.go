@@ -29,6 +29,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/sys/unix"
 
 	"github.com/hupe1980/rivven-cluster/internal/fortests/freeport"
 	"github.com/hupe1980/rivven-cluster/node/client"
@@ -40,7 +41,7 @@ const archiveEnvironment = "RIVVEN_E2E_ARCHIVE_MB"
 // tieredValueBytes is the size of a value. That has its partition, its offset, random bytes and a checksum.
 const tieredValueBytes = 10_000
 
-// tieredKafka is a cluster of rivven-node whose destination is SeaweedFS behind a proxy.
+// tieredKafka is a cluster of rivven-node with a destination. newTieredKafka makes that SeaweedFS behind a proxy.
 type tieredKafka struct {
 	recordedKafka
 	to, proxy string
@@ -52,10 +53,32 @@ type tieredKafka struct {
 	random   *rand.ChaCha8
 }
 
+func tieredKafkaOf(k recordedKafka) *tieredKafka {
+	return &tieredKafka{recordedKafka: k, random: rand.NewChaCha8([32]byte{})}
+}
+
+func (k *tieredKafka) sendBackupsTo(to, every, keep string) {
+	k.to = to
+	for _, m := range k.members {
+		m.moreYAML += fmt.Sprintf("  backup: {to: %q, every: %s, keep: %s}\n", to, every, keep)
+	}
+}
+
+// awaitPoints waits for so many further restore points.
+func (k *tieredKafka) awaitPoints(count float64) {
+	before := k.total("rivven_backup_points_total")
+	k.until("the cluster writes restore points", 2*patience, func(context.Context) error {
+		if written := k.total("rivven_backup_points_total") - before; written < count {
+			return fmt.Errorf("it has written %v", written)
+		}
+		return nil
+	})
+}
+
 func newTieredKafka(c *appCluster, every, keep string) *tieredKafka {
 	ports, address := freeport.Ports(c.t, len(c.members)), runStore(c.cluster, 1024)
-	k := &tieredKafka{store: storeClient(c.cluster, address), random: rand.NewChaCha8([32]byte{})}
-	k.recordedKafka = recordedKafka{c, fmt.Sprint("127.0.0.1:", ports[0])}
+	k := tieredKafkaOf(recordedKafka{c, fmt.Sprint("127.0.0.1:", ports[0])})
+	k.store = storeClient(c.cluster, address)
 	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: address})
 	forward.Transport = &http.Transport{MaxIdleConnsPerHost: 128}
 	forward.ErrorHandler = func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) }
@@ -71,10 +94,11 @@ func newTieredKafka(c *appCluster, every, keep string) *tieredKafka {
 		forward.ServeHTTP(w, r)
 	}))
 	c.t.Cleanup(proxy.Close)
-	k.to, k.proxy = "s3://backups/tiered?region=us-east-1&endpoint="+proxy.URL, proxy.Listener.Addr().String()
+	k.proxy = proxy.Listener.Addr().String()
 	for i, m := range c.members {
-		m.moreYAML = fmt.Sprintf("  kafka:\n    bind_address: 127.0.0.1:%d\n  backup: {to: %q, every: %s, keep: %s}\n", ports[i], k.to, every, keep)
+		m.moreYAML = fmt.Sprintf("  kafka:\n    bind_address: 127.0.0.1:%d\n", ports[i])
 	}
+	k.sendBackupsTo("s3://backups/tiered?region=us-east-1&endpoint="+proxy.URL, every, keep)
 	return k
 }
 
@@ -89,6 +113,10 @@ type tieredTopic struct {
 func (k *tieredKafka) newTopic(name string, partitions int, more ...string) *tieredTopic {
 	k.command(k.members[0], append([]string{"topics", "create", name, "--partitions", fmt.Sprint(partitions)}, more...)...)
 	k.wait(k.members[0], len(k.members))
+	return k.topicNamed(name, partitions)
+}
+
+func (k *tieredKafka) topicNamed(name string, partitions int) *tieredTopic {
 	producer := k.client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()),
 		kgo.MaxBufferedRecords(1000), kgo.MetadataMinAge(100*time.Millisecond), kgo.UnknownTopicRetries(-1))
 	return &tieredTopic{tieredKafka: k, name: name, counts: make([]uint64, partitions), producer: producer}
@@ -154,8 +182,9 @@ func (l *tieredTopic) checker() func(value []byte) (isLast bool, _ error) {
 	}
 }
 
-func (l *tieredTopic) readWithGo(ctx context.Context) error {
-	consumer, check := l.client(kgo.ConsumeTopics(l.name), kgo.ConsumeStartOffset(kgo.NewOffset().AtStart())), l.checker()
+func (l *tieredTopic) readWithGo(ctx context.Context, options ...kgo.Opt) error {
+	options = append(options, kgo.ConsumeTopics(l.name), kgo.ConsumeStartOffset(kgo.NewOffset().AtStart()))
+	consumer, check := l.client(options...), l.checker()
 	defer consumer.Close()
 	for {
 		fetches := consumer.PollFetches(ctx)
@@ -177,6 +206,8 @@ func (l *tieredTopic) readWith(ctx context.Context, command ...string) error {
 	cmd.Stderr = log
 	out, err := cmd.StdoutPipe()
 	l.must(err)
+	// With the default of 64 KiB, a busy machine's scheduler would set the pace.
+	_, _ = unix.FcntlInt(out.(*os.File).Fd(), unix.F_SETPIPE_SZ, 1<<20)
 	l.must(cmd.Start())
 	defer func() { cancel(); _ = cmd.Wait() }()
 	values := bufio.NewReaderSize(out, 1<<20)

@@ -31,6 +31,13 @@ offsets.topic.num.partitions=1
 transaction.state.log.replication.factor=1
 transaction.state.log.min.isr=1
 transaction.state.log.num.partitions=1
+remote.log.storage.system.enable=true
+remote.log.storage.manager.class.name=org.apache.kafka.server.log.remote.storage.LocalTieredStorage
+remote.log.metadata.manager.listener.name=PLAINTEXT
+rlmm.config.remote.log.metadata.topic.replication.factor=1
+rlmm.config.remote.log.metadata.topic.min.isr=1
+rlmm.config.remote.log.metadata.topic.num.partitions=1
+rsm.config.dir=%[3]s-remote
 `
 
 // migration follows the manual's page from a real Kafka to our nodes.
@@ -55,7 +62,7 @@ func TestKafkaProgramMirrorMaker(t *testing.T) {
 	for _, b := range blocksOf(t, filepath.Join(repositoryRoot(t), "docs", fromKafkaPage)) {
 		files[b.language] = cmp.Or(files[b.language], b.text) // the later properties are for TLS
 	}
-	m.kafkaHost = startKafkaHost(t, strings.TrimPrefix(files["yaml"], "cluster:\n"))
+	m.kafkaHost = startKafkaHost(t, strings.TrimPrefix(files["yaml"], "cluster:\n")+fmt.Sprintf("  backup: {to: %q}\n", t.TempDir()))
 	m.startSource(broker)
 	m.sendOrders()
 	m.feed(m.source.address, "prices", 100, func(i int) string { return fmt.Sprint(i%10, ":", i) })
@@ -86,10 +93,15 @@ func TestKafkaProgramMirrorMaker(t *testing.T) {
 	m.groupGoesOn()
 	m.clean("prices")
 	m.pageCatchesOtherSettings(t)
-	for topic, want := range map[string]string{"orders": "604800000", "clicks": "3600000"} {
+	for topic, want := range map[string]string{"orders": "604800000", "clicks": "3600000", "tiered": "31536000000"} {
 		if got := m.retentionOf(topic); got != want {
 			t.Errorf("%s has retention.ms=%s, want %s", topic, got, want)
 		}
+	}
+	tiered, err := m.api.Topic(t.Context(), "tiered")
+	m.must(err)
+	if got := tiered.Settings["log.local_age"]; got != "1h0m0s" {
+		t.Errorf("the tiered topic has log.local_age=%s, want an hour", got)
 	}
 	if refusals := log.lines("InvalidConfigurationException"); len(refusals) > 0 {
 		t.Errorf("MirrorMaker can't copy settings: %q", refusals)
@@ -131,18 +143,25 @@ kafka-configs.sh() { '%s' org.apache.kafka.tools.ConfigCommand "$@"; }
 	return fmt.Sprintf(frame, m.dir, m.programs.node, m.members[0].admin, strings.Join(m.java, "' '"), strings.Join(javaWith(t, "KAFKA_LIBS"), "' '"), block)
 }
 
+// startTieredBroker runs one Kafka broker in a cluster's folder. The further properties win.
+func startTieredBroker(c *appCluster, java []string, further string) recordedKafka {
+	ports, file := freeport.Ports(c.t, 2), filepath.Join(c.dir, "server.properties")
+	writeFile(c.t, file, append(fmt.Appendf(nil, singleBrokerProperties, ports[0], ports[1], filepath.Join(c.dir, "kafka")), further...))
+	broker := recordedKafka{c, fmt.Sprint("127.0.0.1:", ports[0])}
+	kafkaHost{recordedKafka: broker}.launch(java, "../kafka/testdata/Broker.java", file)
+	c.until("Kafka starts", kafkaPatience, broker.client().Ping)
+	return broker
+}
+
 func (m *migration) startSource(java []string) {
-	ports, file := freeport.Ports(m.t, 2), filepath.Join(m.dir, "server.properties")
-	writeFile(m.t, file, fmt.Appendf(nil, singleBrokerProperties, ports[0], ports[1], filepath.Join(m.dir, "kafka")))
-	m.launch(java, "../kafka/testdata/Broker.java", file)
-	m.source = recordedKafka{m.appCluster, fmt.Sprint("127.0.0.1:", ports[0])}
+	m.source = startTieredBroker(m.appCluster, java, "")
 	m.addresses = strings.NewReplacer("kafka:9092", m.source.address, "rivven:9092", m.brokers)
 	admin := m.source.client()
-	m.until("Kafka starts", kafkaPatience, admin.Ping)
 	m.must(createThroughKafka(m.t.Context(), admin, "orders", programPartitions))
 	m.must(createThroughKafka(m.t.Context(), admin, "prices", 1, "cleanup.policy=compact"))
 	m.must(createThroughKafka(m.t.Context(), admin, "erased", 1, "cleanup.policy=compact,delete", "max.compaction.lag.ms=86400000", "retention.ms=-1"))
 	m.must(createThroughKafka(m.t.Context(), admin, "clicks", 1, "retention.ms=3600000"))
+	m.must(createThroughKafka(m.t.Context(), admin, "tiered", 1, "remote.storage.enable=true", "retention.ms=31536000000", "local.retention.ms=3600000"))
 }
 
 func createThroughKafka(ctx context.Context, through kmsg.Requestor, name string, partitions int32, settings ...string) error {
