@@ -156,7 +156,8 @@ func TestArchiveOnAFullDiskGetsNoAdviceToDelete(t *testing.T) {
 		a.insist(name, func(context.Context, *node.Node) error {
 			answer, err := a.anyNode().Ask(actors.NameNode, &node.GetDiagnosis{}, 10*time.Second)
 			d, ok := answer.(*client.Diagnosis)
-			if !ok || !slices.ContainsFunc(d.Findings, func(f client.Finding) bool { return strings.Contains(f.NextStep, "enlarge the disk, or add a node") }) {
+			isAboutRoom := func(f client.Finding) bool { return strings.Contains(f.NextStep, "enlarge the disk, or add a node") }
+			if !ok || !slices.ContainsFunc(d.Findings, isAboutRoom) {
 				return fmt.Errorf("the status is %+v, %w", d, err)
 			}
 			for _, f := range d.Findings {
