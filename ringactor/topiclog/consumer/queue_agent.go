@@ -204,8 +204,12 @@ func (a *queueAgent) review() {
 		}
 		return func() {
 			a.reviewAt = a.env.Boot() + queueReview
-			if err == nil {
-				a.store.Report([]delivery.Summary{{Name: a.name, Totals: delivery.Sum(partitionsOf(q))}})
+			if err != nil {
+				return
+			}
+			a.store.Report([]delivery.Summary{{Name: a.name, Totals: delivery.Sum(partitionsOf(q))}})
+			if a.queue.deadLetters == "" { // an earlier version of the app may have left the failure of a copy
+				a.dispatcher.MoveDead(q)
 			}
 		}
 	})

@@ -11,8 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/inspection"
 	"github.com/hupe1980/rivven-cluster/node"
+	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
@@ -60,7 +62,9 @@ func runWorkshop(t *testing.T, partitions int, options []consumer.Option, script
 			}
 			w.AwaitLeader(time.Minute)
 			w.RunFor(5 * time.Second)
-			s.create("jobs", partitions)
+			if partitions > 0 {
+				s.create("jobs", partitions)
+			}
 			w.RunFor(5 * time.Second)
 			script(s)
 		},
@@ -129,6 +133,16 @@ func (s *workshop) expect(unfinished, locked, dead, lost uint64) {
 	got := []uint64{d.Lag, d.Queue.Locked, d.Queue.Dead, d.Queue.Lost}
 	want := []uint64{unfinished, locked, dead, lost}
 	s.check(slices.Equal(got, want), "the unfinished, locked, dead and lost records are %v, want %v", got, want)
+}
+
+// hasFinding reports whether the status of some node has a finding with a text.
+func (s *workshop) hasFinding(text string) bool {
+	s.t.Helper()
+	return slices.ContainsFunc(s.Nodes(), func(n *testkit.Node) bool {
+		answer, err := n.Ask(actors.NameNode, &node.GetDiagnosis{}, time.Minute)
+		s.must(err)
+		return slices.ContainsFunc(answer.(*client.Diagnosis).Findings, func(f client.Finding) bool { return strings.Contains(f.Message, text) })
+	})
 }
 
 func (s *workshop) decide(d consumer.Decision, want uint64) {
@@ -326,6 +340,38 @@ func TestTrimmedJobsCountAsLost(t *testing.T) {
 		s.awaitAccepted(5, 0)
 		s.decide(consumer.Decision{Drop: true}, 0)
 		s.expect(0, 0, 0, 0)
+	})
+}
+
+func TestLossIsReportedWhileNoWorkerIsFree(t *testing.T) {
+	runWorkshop(t, 1, []consumer.Option{consumer.Workers(1), consumer.Backoff(time.Minute)}, func(s *workshop) {
+		s.work = failAsNamed
+		s.add("fails")
+		s.expect(1, 0, 0, 0)
+		s.work = taking(40 * time.Second)
+		s.add(numbered("", 10)...)
+		s.expect(11, 3, 0, 0)
+		_, err := s.logs().Trim(s.ctx, "jobs", 0, topiclog.Cursor{Offset: 10})
+		s.must(err)
+		s.RunFor(15 * time.Second)
+		s.check(s.hasFinding("before a worker accepted them: 7"), "the status has no finding about the loss")
+		s.expect(4, 3, 0, 7) // the running jobs can still be accepted
+		s.work = taking(0)
+		s.awaitAccepted(4, time.Minute)
+		s.expect(0, 0, 0, 7)
+	})
+}
+
+func TestQueueReportsItsMissingTopic(t *testing.T) {
+	runWorkshop(t, 0, nil, func(s *workshop) {
+		const text = "queue work waits for the topic jobs, which doesn't exist"
+		s.RunFor(30 * time.Second)
+		s.check(s.hasFinding(text), "the status has no finding about the topic")
+		s.create("jobs", 1)
+		s.add("tea")
+		s.awaitAccepted(1, 5*time.Second)
+		s.RunFor(5 * time.Second)
+		s.check(!s.hasFinding(text), "the finding has stayed")
 	})
 }
 

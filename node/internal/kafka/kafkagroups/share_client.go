@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -14,6 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/messages/nodeview"
 	"github.com/hupe1980/rivven-cluster/internal/messages/sharekind"
+	"github.com/hupe1980/rivven-cluster/internal/process/extension"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkagroups/groupspb"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
@@ -23,6 +25,16 @@ import (
 
 // Queues returns the store with the delivery state of the share groups. Its kind exists once a share group has.
 func (c *Client) Queues() *delivery.Store { return c.queues }
+
+var dispatcherSlot = extension.NewSlot()
+
+// dispatcher holds nil until the node serves Kafka's clients.
+func (c *Client) dispatcher() *atomic.Pointer[delivery.Dispatcher] {
+	return extension.Get(c.system, dispatcherSlot, func() *atomic.Pointer[delivery.Dispatcher] { return new(atomic.Pointer[delivery.Dispatcher]) })
+}
+
+// MoveDeadWith gives the node's reviews a dispatcher, with which they move the dead records of share groups to their topics.
+func (c *Client) MoveDeadWith(d *delivery.Dispatcher) { c.dispatcher().Store(d) }
 
 // Lacks reports whether some node is known to be below a feature level. A node that has just started knows of none.
 func (c *Client) Lacks(level uint32) bool {

@@ -98,6 +98,9 @@ func (in *Inspector) reviewShares(ctx context.Context, names []string) []deliver
 	in.eachShare(len(names), func(logs *topiclog.Client, i int) {
 		if q, err := in.groups.queues.Review(ctx, logs, names[i]); err == nil {
 			all[i] = delivery.Summary{Name: names[i], Totals: delivery.Sum(q.Partitions)}
+			if d := in.groups.dispatcher().Load(); d != nil {
+				d.MoveDead(q)
+			}
 		}
 	})
 	return slices.DeleteFunc(all, func(s delivery.Summary) bool { return s.Name == "" })

@@ -60,6 +60,7 @@ func (h *Handlers) Start(ctx context.Context, groups *kafkagroups.Client, logs *
 			return nil
 		},
 	})
+	groups.MoveDeadWith(h.dispatcher)
 	context.AfterFunc(ctx, h.dispatcher.Close)
 }
 

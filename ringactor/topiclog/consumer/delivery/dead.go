@@ -54,6 +54,9 @@ func (p *partition) decide(m *pb.Decide) (count uint64) {
 		for offset := range deadItems.Before(p.turn, m.Below) {
 			offsets = append(offsets, offset)
 		}
+		if m.Outcome == pb.Outcome_OUTCOME_LOST {
+			p.loseOpen(m.Below)
+		}
 	}
 	for _, offset := range offsets {
 		if !deadItems.Delete(p.turn, offset) {

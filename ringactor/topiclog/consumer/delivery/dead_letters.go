@@ -43,10 +43,15 @@ type copier struct {
 	failure error
 }
 
+func (q *queue) newCopier(key topic.Key, epoch uint64) *copier {
+	c := &copier{queue: q, DeadLetters: q.rules.DeadLetters}
+	c.finder = finder{Dispatcher: q.Dispatcher, key: key, wantsAll: q.rules.WantsAll, epoch: epoch}
+	return c
+}
+
 func (q *queue) startCopy(s *slot) {
 	s.isCopying = true
-	c := &copier{queue: q, DeadLetters: q.rules.DeadLetters}
-	c.finder = finder{Dispatcher: q.Dispatcher, key: s.key, wantsAll: q.rules.WantsAll, epoch: s.next().Epoch}
+	c := q.newCopier(s.key, s.next().Epoch)
 	q.start(copyTimeout, func(ctx context.Context) {
 		err := c.run(ctx)
 		if err == nil {
@@ -59,6 +64,36 @@ func (q *queue) startCopy(s *slot) {
 			s.copyAt = q.env.Boot() + copyPause
 		}
 		q.reload(s)
+	})
+}
+
+// MoveDead starts to move a queue's dead records to its dead letter topic, which the nodes of its members do only while
+// it has some. If the queue no longer names a topic, it clears the failures of earlier copies. It doesn't block.
+func (d *Dispatcher) MoveDead(stored *Queue) {
+	q := &queue{Dispatcher: d, name: stored.Name, rules: d.config.Rules(stored.Settings)}
+	hasTopic := q.rules.DeadLetters.Topic != ""
+	due := slices.DeleteFunc(slices.Clone(stored.Partitions), func(p Partition) bool {
+		return p.Dead == 0 || !hasTopic && p.CopyFailure == ""
+	})
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if len(due) == 0 || d.isClosed || d.moving[q.name] {
+		return
+	}
+	d.moving[q.name] = true
+	d.start(2*copyTimeout, func(ctx context.Context) {
+		// A copier stores its failure in the partition's key, and the next call tries again.
+		_ = logcalls.ForEach(ctx, d.store, len(due), copyTimeout, func(ctx context.Context, i int) error {
+			if p := &due[i]; hasTopic {
+				_ = q.newCopier(p.Key, p.progress.GetNext().GetEpoch()).run(ctx)
+			} else {
+				_, _ = q.ask(ctx, p.Key, &pb.EndCopy{})
+			}
+			return nil
+		})
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		delete(d.moving, q.name)
 	})
 }
 

@@ -52,6 +52,8 @@ type Dispatcher struct {
 	// mu guards the rest, and all queues, slots and members.
 	mu     sync.Mutex
 	queues map[string]*queue
+	// moving has the names of the queues for which a task of MoveDead runs.
+	moving map[string]bool
 	// filled has the slots whose buffers have records, with the oldest first. bufferedBytes is their memory.
 	filled        list.List
 	bufferedBytes int
@@ -66,7 +68,7 @@ func NewDispatcher(store *Store, config Config) *Dispatcher {
 	system := actors.Of(store.system.Root)
 	return &Dispatcher{
 		store: store, config: config, system: system, env: system.Env(),
-		logs: topiclog.NewClient(store), queues: map[string]*queue{},
+		logs: topiclog.NewClient(store), queues: map[string]*queue{}, moving: map[string]bool{},
 	}
 }
 

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/inspection"
 	"github.com/hupe1980/rivven-cluster/internal/kafkabatch"
@@ -44,8 +46,8 @@ type Partition struct {
 	inspection.QueueFigures
 
 	progress *pb.Progress
-	// start is the first offset of the log, if Lag is known.
-	start uint64
+	// isYounger means that the partition was created after the queue had subscribed, so all its records are the queue's.
+	isYounger bool
 }
 
 // Read returns a queue without its lags. One that doesn't exist has neither settings nor partitions.
@@ -64,7 +66,9 @@ func (st *Store) Read(ctx context.Context, name string) (*Queue, error) {
 			topics = append(topics, topic)
 		}
 	}
+	subscriptions := map[string]*pb.Subscription{}
 	for _, s := range head.GetTopics() {
+		subscriptions[s.Topic] = s
 		topics = append(topics, s.Topic)
 	}
 	slices.Sort(topics)
@@ -82,10 +86,17 @@ func (st *Store) Read(ctx context.Context, name string) (*Queue, error) {
 		}
 		key := topic.Key{Topic: topicName, TopicID: hex.EncodeToString(t.Id)}
 		for ; key.Partition < t.Partitions; key.Partition++ {
-			q.Partitions = append(q.Partitions, partitionOf(key, byKey[partitionKey(name, topicName, key.Partition)], nowMs))
+			p := partitionOf(key, byKey[partitionKey(name, topicName, key.Partition)], nowMs)
+			p.isYounger = isYounger(key, subscriptions[topicName])
+			q.Partitions = append(q.Partitions, p)
 		}
 	}
 	return q, nil
+}
+
+// isYounger reports whether a partition was created after a subscription, which may be nil.
+func isYounger(key topic.Key, first *pb.Subscription) bool {
+	return first != nil && (first.TopicId != key.TopicID || key.Partition >= first.Partitions)
 }
 
 func partitionOf(key topic.Key, p *pb.Progress, nowMs int64) Partition {
@@ -108,13 +119,18 @@ func partitionOf(key topic.Key, p *pb.Progress, nowMs int64) Partition {
 	return out
 }
 
-// Measure adds the lags and the ages of the oldest records, as far as the logs answer.
+// Measure adds the lags and the ages of the oldest records, as far as the logs answer. It also counts the records that
+// the logs have removed as lost, and stores that, because a queue may have no worker that would notice.
 func (st *Store) Measure(ctx context.Context, logs *topiclog.Client, q *Queue) error {
 	measured := slices.Clone(q.Partitions) // calls may outlive an error
 	err := logcalls.ForEach(ctx, st, len(measured), measureTimeout, func(ctx context.Context, i int) error {
 		p := &measured[i]
-		if _, record := st.view.Partition(p.Key.Topic, p.Key.Partition); record.GetLeader() != 0 {
-			p.measure(ctx, logs)
+		if _, record := st.view.Partition(p.Key.Topic, p.Key.Partition); record.GetLeader() == 0 {
+			return nil
+		}
+		if start, end, err := logs.Bounds(ctx, p.Key.Topic, p.Key.Partition); err == nil && end.TopicID == p.Key.TopicID {
+			st.countLosses(ctx, logs, q.Name, p, start.Offset)
+			p.measure(ctx, logs, start, end)
 		}
 		return nil
 	})
@@ -124,30 +140,63 @@ func (st *Store) Measure(ctx context.Context, logs *topiclog.Client, q *Queue) e
 	return err
 }
 
-func (p *Partition) measure(ctx context.Context, logs *topiclog.Client) {
-	start, end, err := logs.Bounds(ctx, p.Key.Topic, p.Key.Partition)
-	if err != nil || end.TopicID != p.Key.TopicID {
+func (p *Partition) readAt(ctx context.Context, logs *topiclog.Client, at topiclog.Cursor) (topiclog.Page, error) {
+	how := kafkabatch.Reading{MaxBytes: 1, WantsAll: true}
+	page, _, err := topiclog.RawOf(logs).Fetch(ctx, p.Key.Topic, p.Key.Partition, at, how)
+	return page, err
+}
+
+// countLosses tells a partition's key of the records below the start of its log, and applies the same to p. It ignores
+// the errors of these requests, because the next measurement repeats them.
+func (st *Store) countLosses(ctx context.Context, logs *topiclog.Client, queue string, p *Partition, start uint64) {
+	hasLostDead := p.FirstDead != nil && *p.FirstDead < start
+	if !p.HasBegun && !p.isYounger || p.Offset >= start && !hasLostDead {
 		return
 	}
-	readAt := func(at topiclog.Cursor) (topiclog.Page, error) {
-		how := kafkabatch.Reading{MaxBytes: 1, WantsAll: true}
-		page, _, err := topiclog.RawOf(logs).Fetch(ctx, p.Key.Topic, p.Key.Partition, at, how)
-		return page, err
+	key, id := partitionKey(queue, p.Key.Topic, p.Key.Partition), p.Key.TopicID
+	local := &partition{Progress: &pb.Progress{TopicId: id, Next: &pb.Position{}}, now: actors.EnvOf(st.system.Root).Now().UnixMilli()}
+	if p.HasBegun {
+		local.Progress = proto.CloneOf(p.progress)
 	}
+	if next := cursorOf(id, local.Next); next.Offset < start && local.Stopped == "" {
+		_, err := p.readAt(ctx, logs, next)
+		if lost, ok := errors.AsType[*topiclog.LostError](err); ok && lost.Next.TopicID == id && lost.Next.Offset > next.Offset {
+			if !p.HasBegun {
+				_, _ = st.request(ctx, key, &pb.Move{TopicId: id, To: positionOf(next), OnlyBegins: true})
+			}
+			gap := &pb.Break{TopicId: id, At: positionOf(next), Resumes: positionOf(lost.Next), Outcome: pb.Outcome_OUTCOME_LOST}
+			_, _ = st.request(ctx, key, gap)
+			local.crossBreak(gap)
+		}
+	}
+	local.loseOpen(start)
+	if !local.isChanged && !hasLostDead {
+		return
+	}
+	answer, _ := st.request(ctx, key, &pb.Decide{TopicId: id, Outcome: pb.Outcome_OUTCOME_LOST, Below: start})
+	if expired := min(answer.GetNumber(), local.Dead); expired > 0 {
+		local.Dead -= expired
+		local.Lost += expired
+		local.FirstDead = start // a lower bound
+	}
+	*p = partitionOf(p.Key, local.Progress, local.now)
+}
+
+func (p *Partition) measure(ctx context.Context, logs *topiclog.Client, start, end topiclog.Cursor) {
 	next := cursorOf(p.Key.TopicID, p.progress.GetNext())
 	// Without workers, nobody else would notice that the log has gone back in time.
 	if p.HasBegun && p.progress.Stopped == "" && (next.Epoch != end.Epoch || next.Offset > end.Offset) {
-		_, err := readAt(next)
+		_, err := p.readAt(ctx, logs, next)
 		if lost, ok := errors.AsType[*topiclog.LostError](err); ok && lost.Next.Offset < next.Offset {
 			p.Stopped = whyStopped(p.progress, lost.Next.Offset)
 		}
 	}
 	lag := countOpen(p.progress) + end.Offset - min(max(next.Offset, start.Offset), end.Offset)
-	p.Lag, p.start = &lag, start.Offset
+	p.Lag = &lag
 	if lag == 0 {
 		return
 	}
-	page, _ := readAt(topiclog.Cursor{TopicID: p.Key.TopicID, Offset: max(p.Offset, start.Offset)}) // the age is optional
+	page, _ := p.readAt(ctx, logs, topiclog.Cursor{TopicID: p.Key.TopicID, Offset: max(p.Offset, start.Offset)}) // the age is optional
 	if len(page.Events) > 0 {
 		p.Oldest = page.Events[0].Time.UTC()
 	}
@@ -187,8 +236,8 @@ func Sum(partitions []Partition) (t Totals) {
 	return t
 }
 
-// Review returns a measured queue, and does its upkeep. Dead records that the log has removed then count as lost. If the
-// queue nears its limit of topics, it forgets the deleted ones. Otherwise it keeps them, since a deletion can be undone.
+// Review returns a measured queue, and does its upkeep. If the queue nears its limit of topics, it forgets the deleted
+// ones. Otherwise it keeps them, since a deletion can be undone.
 func (st *Store) Review(ctx context.Context, logs *topiclog.Client, name string) (*Queue, error) {
 	q, err := st.Read(ctx, name)
 	if err == nil {
@@ -196,16 +245,6 @@ func (st *Store) Review(ctx context.Context, logs *topiclog.Client, name string)
 	}
 	if err != nil {
 		return nil, err
-	}
-	for i := range q.Partitions {
-		p := &q.Partitions[i]
-		if p.FirstDead == nil || *p.FirstDead >= p.start {
-			continue
-		}
-		expire := &pb.Decide{TopicId: p.Key.TopicID, Outcome: pb.Outcome_OUTCOME_LOST, Below: p.start}
-		answer, _ := st.request(ctx, partitionKey(name, p.Key.Topic, p.Key.Partition), expire) // or the next review does
-		p.Dead -= min(answer.GetNumber(), p.Dead)
-		p.Lost += answer.GetNumber()
 	}
 	for i := 0; i < len(q.deletedTopics) && q.topicCount > MaxTopics/2 && err == nil; i++ {
 		err = st.Forget(ctx, name, q.deletedTopics[i])

@@ -399,6 +399,19 @@ func (p *partition) crossBreak(m *pb.Break) {
 	p.isNews = true
 }
 
+// loseOpen counts the open records below the start of the log as lost. It spares those whose lock lasts, because their
+// workers have the content and may still accept them.
+func (p *partition) loseOpen(start uint64) {
+	end := p.cut(start)
+	for _, s := range p.Open[:end] {
+		if s.Holder == 0 || s.UntilMs <= p.now {
+			p.settle(s, pb.Outcome_OUTCOME_LOST, "")
+			p.isNews = true
+		}
+	}
+	p.tidy()
+}
+
 func whyStopped(p *pb.Progress, cut uint64) string {
 	return fmt.Sprintf("a restore or an accepted loss has cut its log at offset %d, and a reset to offset %d skips nothing",
 		cut, min(cut, firstUnfinished(p)))

@@ -228,7 +228,7 @@ func (q *queue) begin(ctx context.Context, key topic.Key, start Start, look *pb.
 	if err != nil {
 		return nil, err
 	}
-	if first.TopicId != key.TopicID || key.Partition >= first.Partitions { // it is younger than the queue
+	if isYounger(key, first) {
 		start = Start{}
 	}
 	at, err := start.locate(ctx, q.logs, key, q.env.Now())

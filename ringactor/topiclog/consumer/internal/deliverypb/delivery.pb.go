@@ -1352,7 +1352,7 @@ type Decide struct {
 	TopicId string                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
 	// OUTCOME_RETURN retries them, OUTCOME_ACCEPT drops them, and OUTCOME_LOST counts them as lost.
 	Outcome Outcome `protobuf:"varint,2,opt,name=outcome,proto3,enum=rivven.delivery.v1.Outcome" json:"outcome,omitempty"`
-	// Without offsets, it applies to all dead records below an offset.
+	// Without offsets, it applies to all dead records below an offset. OUTCOME_LOST then also ends the unlocked open ones.
 	Offsets       []uint64 `protobuf:"varint,3,rep,packed,name=offsets,proto3" json:"offsets,omitempty"`
 	Below         uint64   `protobuf:"varint,4,opt,name=below,proto3" json:"below,omitempty"`
 	ClearsLost    bool     `protobuf:"varint,5,opt,name=clears_lost,json=clearsLost,proto3" json:"clears_lost,omitempty"`
