@@ -72,11 +72,24 @@ func (a consumerCommands) deleteGroups(ctx context.Context, c *client.Client, na
 			report("%d of %d groups done", len(deleted), len(names))
 		case mayHaveChanged && errors.Is(err, client.CodeRefused):
 			kept = append(kept, name)
-		case !mayHaveChanged || !errors.Is(err, client.CodeNotFound):
+		case !mayHaveChanged && errors.Is(err, client.CodeNotFound):
+			return deleted, kept, cmp.Or(belongsToApp(ctx, c, name), fmt.Errorf("group %q: %w", name, err))
+		case !errors.Is(err, client.CodeNotFound):
 			return deleted, kept, fmt.Errorf("group %q: %w", name, err)
 		}
 	}
 	return deleted, kept, nil
+}
+
+// belongsToApp returns nil unless a consumer or a queue of the app is known to have the name.
+func belongsToApp(ctx context.Context, c *client.Client, name string) error {
+	consumer, err := c.Consumer(ctx, name)
+	if err != nil {
+		return nil //nolint:nilerr // the caller has a better error
+	}
+	return &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf(
+		`%q belongs to your app, and is no group of Kafka's clients: deploy the app without it, and then run "rivven-node kinds delete %s"`,
+		name, consumer.Kind)}
 }
 
 // notDeleted returns nil if no group is left.

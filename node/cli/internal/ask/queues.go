@@ -6,8 +6,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -138,16 +140,71 @@ were rejected or have used up their attempts. They are still in their logs.`,
 				break
 			}
 		}
-		for i := 0; i < len(all) && *withValues; i++ {
-			record, err := c.Record(ctx, all[i].Topic, all[i].Partition, all[i].Offset)
-			if err != nil && !errors.Is(err, client.CodeNotFound) {
+		if *withValues {
+			if err := addValues(ctx, c, all); err != nil {
 				return err
 			}
-			all[i].Record = record
 		}
 		return a.Print(map[string]any{"records": all}, func(b *bytes.Buffer) { a.deadTable(b, all, *withValues) })
 	})
 	return c
+}
+
+// addValues reads the records from their logs, with one read for each run of neighbours, and a few reads at a time.
+func addValues(ctx context.Context, c *client.Client, all []deadRecord) error {
+	const maxGap, readsAtOnce = 32, 4
+	var runs [][]deadRecord
+	for first, i := 0, 1; i <= len(all); i++ {
+		last := &all[i-1]
+		if i == len(all) || all[i].Topic != last.Topic || all[i].Partition != last.Partition || all[i].Offset-last.Offset > maxGap {
+			runs = append(runs, all[first:i])
+			first = i
+		}
+	}
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	var reading sync.WaitGroup
+	for first := range readsAtOnce {
+		reading.Go(func() {
+			for i := first; i < len(runs) && ctx.Err() == nil; i += readsAtOnce {
+				if err := readRun(ctx, c, runs[i]); err != nil {
+					fail(err)
+				}
+			}
+		})
+	}
+	reading.Wait()
+	return context.Cause(ctx)
+}
+
+// readRun fills in dead records of one partition, which are in the order of their offsets. It skips those that the log lacks.
+func readRun(ctx context.Context, c *client.Client, run []deadRecord) error {
+	topic := run[0].Topic
+	query := client.RecordQuery{Partition: &run[0].Partition, Offset: &run[0].Offset, Whole: true}
+	for len(run) > 0 {
+		query.Limit = int(min(run[len(run)-1].Offset-run[0].Offset+1, client.MaxRecords))
+		page, err := c.ReadRecords(ctx, topic, query)
+		if errors.Is(err, client.CodeInvalid) && query.Cursor == "" { // a loss has cut the log before this offset
+			return nil
+		} else if err != nil {
+			return err
+		}
+		if i := slices.IndexFunc(page.Skipped, func(s client.SkippedRecords) bool { return s.Unavailable }); i >= 0 {
+			return unavailable("partition %d of topic %q can't be read: %s", page.Skipped[i].Partition, topic, page.Skipped[i].Why)
+		}
+		for _, record := range page.Records {
+			for ; len(run) > 0 && run[0].Offset <= record.Offset; run = run[1:] {
+				if run[0].Offset == record.Offset {
+					run[0].Record = &record
+				}
+			}
+		}
+		if page.Next == "" {
+			break
+		}
+		query = client.RecordQuery{Cursor: page.Next, Whole: true}
+	}
+	return nil
 }
 
 func (a consumerCommands) deadTable(b *bytes.Buffer, all []deadRecord, withValues bool) {
@@ -217,6 +274,9 @@ func (a consumerCommands) decide(o *command.Connection, action client.DecideDead
 		result, err := decide(ctx, args[0], d)
 		if err != nil {
 			return err
+		}
+		if named := len(slices.Compact(slices.Sorted(slices.Values(d.Offsets)))); named > int(result.Records) {
+			_, _ = fmt.Fprintf(a.Err, "warning: there was no dead record at %d of the %d offsets\n", named-int(result.Records), named)
 		}
 		return a.PrintLine(result, done+" "+plural.Of(int(result.Records), "record"))
 	})

@@ -27,7 +27,7 @@ can't be deleted.`,
 	c.RunE = o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
 		name := args[0]
 		t, err := c.Topic(ctx, name)
-		isRead := true
+		var unread error
 		switch {
 		case err != nil && (*dryRun || !*acceptsLoss):
 			return err
@@ -36,17 +36,19 @@ can't be deleted.`,
 			return &client.Error{Code: client.CodeInvalid, Message: fmt.Sprintf(
 				`topic %q is protected: to delete it, first run "rivven-node topics update %[1]s --set %s=false"`, name, protectedSetting)}
 		case t.Tracked:
-			isRead = a.readersOf(ctx, c, name).report(unhandledIn)
+			if readers := a.readersOf(ctx, c, name); !readers.report(unhandledIn) && !*acceptsLoss {
+				unread = readers.refusal(name)
+			}
 		}
 		if *dryRun {
 			text := "topic " + name + " would be deleted"
-			if !isRead && !*acceptsLoss {
+			if unread != nil {
 				text += ", but only with --accept-loss"
 			}
 			return a.PrintLine(map[string]string{"would_delete": name}, text)
 		}
-		if !isRead && !*acceptsLoss {
-			return errUnread(name)
+		if unread != nil {
+			return unread
 		}
 		if err := c.DeleteTopic(ctx, name); err != nil {
 			return err

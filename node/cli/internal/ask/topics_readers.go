@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
@@ -19,17 +20,27 @@ const (
 	acceptUnreadHelp = "also remove events that a consumer or a Kafka\ngroup hasn't handled"
 )
 
-func errUnread(topic string) error {
-	return command.Usage("nothing was removed, because topic %q may have events that are still to be handled: "+
-		"let its consumers catch up, or add --accept-loss", topic)
-}
-
 // readers has the consumers and the Kafka groups of a topic, for a command that is about to remove events.
 type readers struct {
 	warnings io.Writer
 	known    []*client.Consumer
 	// hasDoubts means that there may be further readers, or that it is unknown how far one has got.
 	hasDoubts bool
+	// report sets these, if a reader that would miss events has some that it is yet to get, or has dead ones.
+	hasLag, hasDead bool
+}
+
+// refusal follows a report that has found unhandled events.
+func (r *readers) refusal(topic string) error {
+	var steps []string
+	if r.hasLag || r.hasDoubts || !r.hasDead {
+		steps = append(steps, "let its consumers catch up")
+	}
+	if r.hasDead {
+		steps = append(steps, `use "rivven-node consumers retry" or "drop" for the dead records`)
+	}
+	return command.Usage("nothing was removed, because topic %q may have events that are still to be handled: %s, or add --accept-loss",
+		topic, strings.Join(steps, " and "))
 }
 
 // readersOf warns of what it can't find out.
@@ -99,11 +110,18 @@ func isInDoubt(group *client.KafkaGroup, topic string) bool {
 func (r *readers) report(missed func(*client.Consumer) uint64) (isRead bool) {
 	isRead = !r.hasDoubts
 	for _, consumer := range r.known {
-		if events := missed(consumer); events > 0 {
-			isRead = false
-			_, _ = fmt.Fprintf(r.warnings, "warning: consumer %q hasn't handled %s that this removes\n",
-				consumer.Name, plural.Of(int(events), "event"))
+		events := missed(consumer)
+		if events == 0 {
+			continue
 		}
+		isRead = false
+		line := fmt.Sprintf("warning: consumer %q hasn't handled %s that this removes", consumer.Name, plural.Of(int(events), "event"))
+		if dead := unhandledIn(consumer) - consumer.Lag; dead > 0 {
+			r.hasDead = true
+			line += "; it has " + plural.Of(int(dead), "dead record")
+		}
+		r.hasLag = r.hasLag || consumer.Lag > 0
+		_, _ = fmt.Fprintln(r.warnings, line)
 	}
 	return isRead
 }
@@ -174,7 +192,7 @@ func checkTrim(ctx context.Context, c *client.Client, topic string, partitions [
 		results = append(results, result)
 	}
 	if !r.report(func(consumer *client.Consumer) uint64 { return unhandledAmong(results, consumer) }) {
-		return errUnread(topic)
+		return r.refusal(topic)
 	}
 	return nil
 }
