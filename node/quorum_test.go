@@ -6,7 +6,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -26,11 +28,17 @@ func TestLostQuorumIsReported(t *testing.T) {
 	f := newFleet(t, 3)
 	core, logged := observer.New(zap.InfoLevel)
 	f.start(0, node.WithLogger(zap.New(core)))
+	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
+	defer cancel()
+	c, err := client.New(client.Config{Addresses: []string{f.nodes[0].AdminAddress()}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	expectWritesToFail(ctx, t, c, "the cluster hasn't formed yet")
 	f.start(1)
 	f.start(2)
 	f.ready(f.nodes...)
-	ctx, cancel := context.WithTimeout(context.Background(), 90*time.Second)
-	defer cancel()
 	var missing []string
 	for i, n := range f.nodes[1:] {
 		missing = append(missing, fmt.Sprintf("node %d at %s", i+2, n.Address()))
@@ -46,11 +54,6 @@ func TestLostQuorumIsReported(t *testing.T) {
 		}
 		return nil
 	}
-	c, err := client.New(client.Config{Addresses: []string{f.nodes[0].AdminAddress()}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
 
 	until(t, "the log says it", 60*time.Second, func() error {
 		entries := logged.FilterMessageSnippet("quorum lost").All()
@@ -66,13 +69,26 @@ func TestLostQuorumIsReported(t *testing.T) {
 		}
 		return says(err.Error())
 	})
-	_, err = c.PutConfig(ctx, "k", nil)
-	if err == nil {
-		t.Fatal("written without a quorum")
+	expectWritesToFail(ctx, t, c, append(missing, "writes are impossible")...)
+}
+
+// expectWritesToFail checks that both the codes and the messages of some writes say that they have had no effect.
+func expectWritesToFail(ctx context.Context, t *testing.T, c *client.Client, texts ...string) {
+	t.Helper()
+	check := func(_ any, err error) {
+		message := fmt.Sprint(err)
+		hadNoEffect := errors.Is(err, client.CodeUnavailable) || errors.Is(err, client.CodeNotLeader)
+		lacks := func(text string) bool { return !strings.Contains(message, text) }
+		if !hadNoEffect || !lacks("unknown") || !lacks("read before") || slices.ContainsFunc(texts, lacks) {
+			t.Errorf("want no effect and %q, got %#v", texts, err)
+		}
 	}
-	if err := says(err.Error()); err != nil {
-		t.Error(err)
-	}
+	record := client.NewRecord{KeyValue: client.NewKeyValue(nil, []byte("x"))}
+	var writes sync.WaitGroup
+	writes.Go(func() { check(c.PutConfig(ctx, "k", nil)) })
+	writes.Go(func() { check(c.CreateTopic(ctx, client.CreateTopic{Name: "x", Partitions: 1})) })
+	writes.Go(func() { check(c.WriteRecords(ctx, "x", client.RecordWrite{Records: []client.NewRecord{record}})) })
+	writes.Wait()
 }
 
 func TestWatchEndsOnANodeWithoutAQuorum(t *testing.T) {

@@ -9,12 +9,17 @@ import (
 	"mime"
 	"net/http"
 	"strconv"
+	"strings"
 
 	"go.uber.org/zap"
 
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/web/relay"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/api/admin/internal/backend"
 	"github.com/hupe1980/rivven-cluster/node/internal/api/strictjson"
+	"github.com/hupe1980/rivven-cluster/node/internal/health/diagnose"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -92,6 +97,27 @@ func decodeUpTo(w http.ResponseWriter, r *http.Request, most int64, out any) err
 
 func invalid(format string, args ...any) error {
 	return &client.Error{Code: client.CodeInvalid, Message: fmt.Sprintf(format, args...)}
+}
+
+// explain converts the error of a handler, and adds what the node knows about its cause.
+func (s *Server) explain(route route, err error) *client.Error {
+	e := *backend.APIError(err)
+	isRead := strings.HasPrefix(route.Route, "GET ") || route.Route == api.ReadRecords().Spec.Route
+	// Clients take the timeout of a write for an unknown outcome, but this one is known to have had no effect.
+	if e.Code == client.CodeTimeout && !isRead && errors.Is(err, partition.ErrUnavailable) {
+		e.Code = client.CodeUnavailable
+		e.Message = strings.TrimSuffix(e.Message, orReadStale)
+	}
+	lacksPart := errors.Is(err, actors.ErrDeadLetter) || errors.Is(err, partition.ErrUnavailable)
+	if lacksPart && s.cfg.Health.Local != nil && s.cfg.Self.ClusterID() == "" {
+		if local := s.cfg.Health.Local(); !local.Stopping {
+			e.Code = client.CodeUnavailable
+			e.Message = fmt.Sprintf(`the cluster hasn't formed yet, or node %d hasn't joined it: %s; "rivven-node status" says what it waits for`,
+				s.cfg.Self.ID, diagnose.JoinStep(local.Waits))
+			return &e
+		}
+	}
+	return s.addQuorumLoss(&e)
 }
 
 // addQuorumLoss adds the missing voters to an error if the metadata group did not answer because it has lost its quorum.

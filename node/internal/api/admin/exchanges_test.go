@@ -436,8 +436,11 @@ func TestServerMatchesOpenAPI(t *testing.T) {
 		for status := range op["responses"].(object) {
 			// Events of kinds need real partitions: TestHTTPEvents in package node and the tests of package client have these answers.
 			streamed := strings.Contains(operation, " /v1/kinds/") && strings.HasSuffix(operation, "/events") && (status == "200" || status == "410")
-			// A reset and a deletion read their group first, so the group would have to fail between two requests.
-			isRare := (operation == "POST /v1/kafka-groups/{group}/reset" || operation == "DELETE /v1/kafka-groups/{group}") && status == "504"
+			// These read their group or their topic first, so the cluster would have to fail between two requests.
+			isRare := status == "504" && slices.Contains([]string{
+				"POST /v1/kafka-groups/{group}/reset", "DELETE /v1/kafka-groups/{group}", "POST /v1/topics/{name}/records",
+				"POST /v1/topics/{name}/partitions/{partition}/trim", "POST /v1/topics/{name}/partitions/{partition}/accept-loss",
+			}, operation)
 			if !seen[operation+" "+status] && !streamed && !isRare && !await.Quick() {
 				t.Errorf("%s never answered with the documented status %s", operation, status)
 			}

@@ -64,7 +64,8 @@ func exchangeWithLogs(t *testing.T, judge func(operation, base string, r request
 	w := newWorld(t)
 	w.on(muteChanges)
 	base, header = w.url, nil
-	for _, operation := range []string{get, trim, accept} {
-		ask(operation, "demo", changes[operation], 504, client.CodeTimeout)
+	ask(get, "demo", "", 504, client.CodeTimeout)
+	for operation, body := range changes {
+		ask(operation, "demo", body, 503, client.CodeUnavailable)
 	}
 }

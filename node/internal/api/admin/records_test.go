@@ -313,7 +313,7 @@ func exchangeWithRecords(t *testing.T, judge func(operation, base string, r requ
 	w := newWorld(t)
 	w.on(muteChanges)
 	base, header = w.url, nil
-	for operation, body := range bodies {
-		ask(operation, "demo", body, 504, client.CodeTimeout)
-	}
+	ask(read, "demo", `{}`, 504, client.CodeTimeout)
+	ask(get, "demo", "", 504, client.CodeTimeout)
+	ask(write, "demo", one, 503, client.CodeUnavailable)
 }

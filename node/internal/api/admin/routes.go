@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/hupe1980/rivven-cluster/node/client"
-	"github.com/hupe1980/rivven-cluster/node/internal/api/admin/internal/backend"
 	"github.com/hupe1980/rivven-cluster/node/internal/api/operation"
 )
 
@@ -167,7 +166,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, route route) {
 	}
 	rec := &recorder{ResponseWriter: w, status: http.StatusOK, last: s.requests.draining}
 	if err := route.serve(rec, r.WithContext(ctx)); err != nil {
-		s.failCensored(rec, r, s.addQuorumLoss(backend.APIError(err)))
+		s.failCensored(rec, r, s.explain(route, err))
 	}
 	if carriesWrites(r) && rec.status == http.StatusOK {
 		return

@@ -61,10 +61,12 @@ func (s topicHandlers) reader(stale bool) *topic.Client {
 	return s.topics()
 }
 
+const orReadStale = ", or read with stale=true"
+
 // topicReadError gives a read that ran out of time the same code as other reads of the metadata.
 func topicReadError(err error) error {
 	if errors.Is(err, context.DeadlineExceeded) {
-		return &client.Error{Code: client.CodeTimeout, Message: err.Error() + ": try again, or read with stale=true", Cause: err}
+		return &client.Error{Code: client.CodeTimeout, Message: err.Error() + ": try again" + orReadStale, Cause: err}
 	}
 	return err
 }

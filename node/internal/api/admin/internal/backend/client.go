@@ -10,6 +10,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
@@ -136,8 +137,14 @@ func (c *Client) ask(ctx context.Context, message any) (any, error) {
 
 func sessionError(err error) error {
 	out := APIError(err)
+	if out.Code == client.CodeUnknownOutcome { // that of opening the session, and not that of the write
+		out.Message = "no quorum of the metadata group answered in time: try again"
+	}
 	if out.Code == client.CodeUnknownOutcome || out.Code == client.CodeInternal {
 		out.Code = client.CodeUnavailable
+	}
+	if errors.Is(err, actors.ErrDeadLetter) { // the node may not have joined yet, which the server then says
+		out.Cause = err
 	}
 	out.Message = "no client session could be opened, nothing was written: " + out.Message
 	return out
