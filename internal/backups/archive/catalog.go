@@ -95,8 +95,11 @@ func (c *Catalog) decode(r Record, parse func() any) any {
 
 // IndexKey returns the key with the index of a log.
 func IndexKey(topicID string, partition uint32) string {
-	return indexPrefix + topicID + "/" + strconv.FormatUint(uint64(partition), 10)
+	return IndexPrefix(topicID) + strconv.FormatUint(uint64(partition), 10)
 }
+
+// IndexPrefix begins the keys of all indexes of a topic.
+func IndexPrefix(topicID string) string { return indexPrefix + topicID + "/" }
 
 // DecodeIndex returns nil if a record doesn't exist.
 func DecodeIndex(r Record) *Index {

@@ -48,6 +48,20 @@ func (e Eligibility) Check(settings map[string]string) error {
 	return errors.New("it can have no tiered storage, because " + why)
 }
 
+// CheckAdoption refuses the settings of a topic that comes back with archived records, if no change could lead to them.
+// The index belongs to the topic's id, so readers, trims and the retention would still reach the archive. But nothing
+// would be uploaded until the disks are full, and without backups no check would delete any object.
+func CheckAdoption(settings map[string]string) error {
+	const why = "some of its records are only in the archive, so it needs tiered storage and backups"
+	switch {
+	case !(kafkasettings.Topic{Settings: settings}).IsTiered():
+		return fmt.Errorf("%s: add the setting %s or %s", why, kafkasettings.LocalAgeKey, kafkasettings.LocalBytesKey)
+	case !logcopy.IsWanted(settings):
+		return fmt.Errorf("%s: set %s=true", why, logcopy.Setting)
+	}
+	return nil
+}
+
 // CheckChange is Check for a topic that exists, and also keeps it from losing its archive. indexOf returns the index of
 // each of its partitions, or nil.
 func (e Eligibility) CheckChange(before, after map[string]string, partitions uint32, indexOf func(uint32) *Index) error {

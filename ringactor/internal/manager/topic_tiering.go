@@ -22,6 +22,38 @@ func (m *manager) tieringOf(t *metadata.Topic) archive.Eligibility {
 	}
 }
 
+// checkNewTiering is for a topic that is created or adopted, and needs the same of it as tieringOf.
+func (m *manager) checkNewTiering(t *metadata.Topic, settings map[string]string, isAdopted bool) error {
+	if isAdopted && hasSections(m.cache.state, t.Id) {
+		if err := archive.CheckAdoption(settings); err != nil {
+			return err
+		}
+	}
+	return m.tieringOf(t).Check(settings)
+}
+
+// hasSections looks at all indexes under a topic's id, because an adoption may ask for too few partitions.
+func hasSections(state metadata.State, id []byte) bool {
+	query := &metadata.ListConfig{Prefix: archive.IndexPrefix(hex.EncodeToString(id))}
+	for {
+		answer, _ := state.Query(query) // a listing never fails
+		list, _ := answer.(*metadata.ConfigList)
+		for _, e := range list.GetEntries() {
+			if indexIn(e).HasSections() {
+				return true
+			}
+			query.After = e.Key
+		}
+		if !list.GetMore() {
+			return false
+		}
+	}
+}
+
+func indexIn(e *metadata.ConfigEntry) *archive.Index {
+	return archive.DecodeIndex(archive.Record{Value: e.GetValue(), Revision: e.GetRevision()})
+}
+
 // checkTieringChange accepts nil for the topic, because the node's copy of the metadata can lag.
 func (m *manager) checkTieringChange(t *metadata.Topic, update *metadata.UpdateTopicConfig) error {
 	before, after := t.SettingsMap(), map[string]string{}
@@ -37,7 +69,6 @@ func (m *manager) checkTieringChange(t *metadata.Topic, update *metadata.UpdateT
 		return nil
 	}
 	return m.tieringOf(t).CheckChange(before, after, t.Partitions, func(partition uint32) *archive.Index {
-		e := m.cache.state.Config(archive.IndexKey(hex.EncodeToString(t.Id), partition))
-		return archive.DecodeIndex(archive.Record{Value: e.GetValue(), Revision: e.GetRevision()})
+		return indexIn(m.cache.state.Config(archive.IndexKey(hex.EncodeToString(t.Id), partition)))
 	})
 }

@@ -117,7 +117,8 @@ func (r *topicRequests) createTopic(ctx actor.Context, request *partition.Create
 		failure = needsFiles(t.Name)
 	}
 	t.Id = command.Id
-	if err := r.m.tieringOf(t).Check((&metadata.Topic{Settings: command.Settings}).SettingsMap()); failure == nil && err != nil {
+	settings := (&metadata.Topic{Settings: command.Settings}).SettingsMap()
+	if err := r.m.checkNewTiering(t, settings, request.GetAdopt()); failure == nil && err != nil {
 		failure = failed(partition.CodeInvalid, "topic %q: %v", t.Name, err)
 	}
 	if failure == nil {

@@ -96,6 +96,7 @@ func (a *tieredWorld) restore() {
 func (a *tieredWorld) replaceCluster(table metadata.State, restore restorer, began time.Duration, survives bool) {
 	a.isLoaded, a.adopted = false, nil
 	a.cluster++
+	a.awaitsSurvivors = survives
 	first, disk := a.Node(1+a.rand.IntN(3)), memory.Disk{}
 	for _, n := range a.Nodes() {
 		n.Wipe()
@@ -121,6 +122,7 @@ func (a *tieredWorld) replaceCluster(table metadata.State, restore restorer, beg
 	for _, name := range tieredTopics {
 		a.goBack(a.logs[name], began, survives)
 	}
+	a.awaitsSurvivors = false
 	a.audit()
 	a.restoredAt, a.isLoaded = a.Now(), true
 	if survives { // events that were deleted before their upload now look lost
@@ -180,7 +182,13 @@ func (a *tieredWorld) adopt(old string) {
 	}
 	a.adopted = a.catalog().Keys().Ancestors(a.catalog().State().Owner)
 	a.insist("the archive is adopted", func(ctx context.Context, n *node.Node) error {
-		return adopt(ctx, n, world.Epoch.Add(2*365*24*time.Hour))
+		if err := adopt(ctx, n, world.Epoch.Add(2*365*24*time.Hour)); err != nil {
+			return err
+		}
+		state := topiclog.ArchivesOf(n.System()).State()
+		isSettled := state.Check.BorrowedBytes == 0 && len(state.Check.Abandoned) == 0
+		a.Require(archiveReports, isSettled || len(state.Check.Absent) > 0, "it still asks for an adoption: %+v", state)
+		return nil
 	})
 	a.trim()
 	a.RunFor(a.settings[1].Keep + 8*time.Second)
@@ -285,7 +293,8 @@ func (a *tieredWorld) deleteTopic() {
 	}
 	n.Restart()
 	a.insist("the topic is adopted", func(ctx context.Context, n *node.Node) error {
-		return n.Topics().Ensure(ctx, passingTopic, topic.Config{Partitions: 1, ReplicationFactor: 1, Adopt: l.id})
+		settings := topic.Settings{"log.local_bytes": "1KiB"}
+		return n.Topics().Ensure(ctx, passingTopic, topic.Config{Partitions: 1, ReplicationFactor: 1, Adopt: l.id, Settings: &settings})
 	})
 	x := a.catalog().IndexOf(l.key())
 	if x == nil { // its last point has expired meanwhile, so it is back with what that had on the disks

@@ -62,6 +62,8 @@ type tieredWorld struct {
 	cluster int
 	// restoredAt is when a topic has last gone back in time. The model has forgotten what earlier points contain.
 	restoredAt time.Duration
+	// awaitsSurvivors means that disks have survived a restore, and the model hasn't learnt yet where their logs start.
+	awaitsSurvivors bool
 }
 
 // TestArchives runs tiered topics through a failing bucket, crashes, leaders that race, wrong clocks, a retention, trims,
