@@ -48,6 +48,24 @@ func TestRestoreRepeatsALaterTrimOfAnArchive(t *testing.T) {
 	}
 }
 
+func TestALogCountsItsArchivedEvents(t *testing.T) {
+	for name, c := range map[string]struct {
+		archive *logcopy.Archive
+		want    uint64
+	}{
+		"not tiered":                 {nil, 0},
+		"tiered":                     {&logcopy.Archive{}, 200},
+		"trimmed in the archive":     {&logcopy.Archive{Removed: 150}, 50},
+		"the file has the archive":   {&logcopy.Archive{Removed: 200}, 0},
+		"trimmed after it was saved": {&logcopy.Archive{Removed: 300}, 0},
+	} {
+		saved := logcopy.Log{Start: logcopy.Position{Epoch: 1, Offset: 200}, End: logcopy.Position{Epoch: 1, Offset: 400}, Archive: c.archive}
+		if got := logOf(logcopy.Result{Log: saved}).Archived; got != c.want {
+			t.Errorf("%s: %d events are archived, want %d", name, got, c.want)
+		}
+	}
+}
+
 func TestRestoreAddsTheLaterKeysOfAnArchive(t *testing.T) {
 	must := func(err error) {
 		t.Helper()

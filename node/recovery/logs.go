@@ -59,18 +59,24 @@ type Log struct {
 	// backup, it has got the events that it lacked.
 	Survived bool `json:"survived,omitempty"`
 	// HasArchive means that the log is tiered. Any events before Start are in the archive, which the backup refers to.
-	HasArchive bool `json:"has_archive,omitempty"`
+	// Archived counts those events.
+	HasArchive bool   `json:"has_archive,omitempty"`
+	Archived   uint64 `json:"archived,omitempty"`
 
 	// removed is the offset before which the events of a tiered log were deleted.
 	removed uint64
 }
 
 func logOf(r logcopy.Result) Log {
-	return Log{
+	l := Log{
 		Topic: r.Topic, TopicID: r.TopicID, Partition: r.Partition, Start: r.FirstOffset(), End: r.End.Offset, Bytes: r.Bytes,
 		Short: r.Short, Missing: r.Missing, IsDeleted: r.IsDeleted, Folder: r.Folder, Survived: r.Survived,
-		HasArchive: r.Archive != nil, removed: cmp.Or(r.Archive, &logcopy.Archive{}).Removed,
 	}
+	if r.Archive != nil {
+		l.HasArchive, l.removed = true, r.Archive.Removed
+		l.Archived = l.Start - min(l.removed, l.Start)
+	}
+	return l
 }
 
 // withoutLogs removes the topics of some logs from a list of names, unless a backup could read nothing of them.

@@ -25,19 +25,28 @@ func byTopic(logs []recovery.Log) (topics [][]recovery.Log) {
 	return topics
 }
 
+func hasArchive(logs []recovery.Log) bool {
+	return slices.ContainsFunc(logs, func(l recovery.Log) bool { return l.HasArchive })
+}
+
 // writeLogs prints a row for each topic, and then names the logs that are short or damaged.
 func (a program) writeLogs(b *bytes.Buffer, logs []recovery.Log) {
 	if len(logs) == 0 {
 		return
 	}
 	table := command.Table{Header: []string{"TOPIC", "ID", "LOGS", "EVENTS", "SIZE", "SHORT"}}
+	showsArchives := hasArchive(logs)
+	if showsArchives {
+		table.Header = append(table.Header, "ARCHIVED")
+	}
 	var losses, shorts []string
 	for _, topic := range byTopic(logs) {
-		var events uint64
+		var events, archived uint64
 		var size int64
 		before := len(shorts)
 		for _, l := range topic {
 			events += l.End - l.Start
+			archived += l.Archived
 			size += l.Bytes
 			name := fmt.Sprintf("partition %d of topic %q", l.Partition, l.Topic)
 			for _, loss := range l.Losses {
@@ -47,11 +56,20 @@ func (a program) writeLogs(b *bytes.Buffer, logs []recovery.Log) {
 				shorts = append(shorts, fmt.Sprintf("%s is short, and ends at offset %d: %s", name, l.End, l.Short))
 			}
 		}
-		table.Row(topic[0].Topic, topic[0].TopicID, len(topic), events, plural.Bytes(size), len(shorts)-before)
+		row := []any{topic[0].Topic, topic[0].TopicID, len(topic), events, plural.Bytes(size), len(shorts) - before}
+		if hasArchive(topic) {
+			row = append(row, archived)
+		} else if showsArchives {
+			row = append(row, "-")
+		}
+		table.Row(row...)
 	}
 	b.WriteByte('\n')
 	table.Write(b, a.Color)
 	b.WriteByte('\n')
+	if showsArchives {
+		b.WriteString("ARCHIVED counts the older events that are only in the archive, and that EVENTS and SIZE leave out\n")
+	}
 	writeProblems(b, losses)
 	writeProblems(b, shorts)
 	var deleted []string
@@ -89,7 +107,7 @@ func (a program) writeRestoredLogs(b *bytes.Buffer, logs []recovery.Log) {
 	for _, folder := range folders {
 		fmt.Fprintf(b, "the logs are in %s\n", folder)
 	}
-	if slices.ContainsFunc(logs, func(l recovery.Log) bool { return l.HasArchive }) {
+	if hasArchive(logs) {
 		b.WriteString("tiered topics read any older events from the archive, so keep backup.to as it was\n")
 	}
 	if survivors > 0 {
@@ -102,5 +120,8 @@ func (a program) printOnlyLogs(logs []recovery.Log) error {
 		fmt.Fprintf(b, "%s restored, and nothing else was changed\n", plural.Of(len(logs), "log"))
 		a.writeRestoredLogs(b, logs)
 		b.WriteString("start the node; if a topic was deleted, then run \"topics create TOPIC --partitions COUNT --adopt ID\"\n")
+		if hasArchive(logs) {
+			b.WriteString("for a tiered topic, add its local limit to that: --set log.local_age=AGE or --set log.local_bytes=SIZE\n")
+		}
 	})
 }
