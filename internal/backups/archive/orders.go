@@ -99,6 +99,7 @@ func (c *Catalog) Adopt(ctx context.Context, d Destination, now time.Time) (adop
 			return ErrChanged
 		}
 		s.Adopted = slices.Compact(slices.Sorted(slices.Values(append(s.Adopted, adopted...))))
+		s.Check.ForgetBorrowing()
 		s.CheckWanted = true
 		return nil
 	})

@@ -76,6 +76,9 @@ type Check struct {
 	Stray  string `json:"stray,omitempty"`
 }
 
+// ForgetBorrowing removes the results that an adoption has outdated. The check that follows finds what still holds.
+func (c *Check) ForgetBorrowing() { c.BorrowedBytes, c.Abandoned = 0, nil }
+
 // WhyNoUploads returns "" if a node with a destination may upload sections.
 func (s *State) WhyNoUploads(d Destination) string {
 	switch {

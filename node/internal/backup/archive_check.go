@@ -433,6 +433,9 @@ func (k *archiveCheck) finish(ctx context.Context) error {
 	k.result.Began, k.result.Ended = max(k.result.Began, 1), k.c.env.Now().Unix()
 	return k.updateState(ctx, func(s *archive.State) {
 		s.Check, s.Rule = k.result, rule
+		if !slices.Equal(s.Adopted, k.state.Adopted) {
+			s.Check.ForgetBorrowing()
+		}
 		s.SavedKeys = "" // the next point looks whether they are still there
 	})
 }

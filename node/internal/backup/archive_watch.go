@@ -34,6 +34,8 @@ type archiveWatch struct {
 	// seen is the marker that this node has found, and blind the error if it hasn't found the present one.
 	seen  uint64
 	blind error
+	// adopted counts the archives that were adopted when the latest check began. The check after an adoption gets no rest.
+	adopted int
 	// gap describes a loss that nobody has accepted, or is empty.
 	gap string
 }
@@ -53,7 +55,8 @@ func (w *archiveWatch) onEnd(s *scheduler, t *task) {
 // checkArchives starts a check if one is due. Deletions wait for it, so backup.check_every can't make it rarer.
 func (s *scheduler) checkArchives(ctx actor.Context, now time.Duration) {
 	w, state := &s.archives, s.archives.catalog.State()
-	if w.check.runs() || now < w.checkFrom || state.Marker == 0 || state.Owner != s.note.Series || !s.mayCheck(&s.note) {
+	rests := now < w.checkFrom && len(state.Adopted) == w.adopted
+	if w.check.runs() || rests || state.Marker == 0 || state.Owner != s.note.Series || !s.mayCheck(&s.note) {
 		return
 	}
 	period := cmp.Or(s.duty.policy.Keep, s.Keep) / checksPerKeep
@@ -62,7 +65,7 @@ func (s *scheduler) checkArchives(ctx actor.Context, now time.Duration) {
 	}
 	period = max(min(period, cmp.Or(s.CheckEvery, period)), s.every())
 	if began := state.Check.Began; state.CheckWanted || began == 0 || s.elapsedAt(s.newest, now) >= began+period {
-		w.check = s.newTask(ctx)
+		w.check, w.adopted = s.newTask(ctx), len(state.Adopted)
 		k := &archiveCheck{task: w.check}
 		k.start(ctx, k.run, k.noteError)
 	}
@@ -133,7 +136,8 @@ func (s *scheduler) archiveFailure(state *archive.State) actors.Problem {
 		if state.Pause == movedPause && check.Error != "" {
 			p.Message += ": " + check.Error
 		}
-		p.NextStep = "mount the destination, or copy the folder archive/ to it, or go back to the old backup.to"
+		p.NextStep = "mount the destination, or copy the folder archive/ to it, or go back to the old backup.to; " +
+			`if the archive is gone for good, run "rivven-node archive resume --accept-missing"`
 	case state.Rule != "":
 		p.Message = "the archive is paused, because " + state.Rule
 		p.NextStep = "change the bucket's lifecycle rules, so that they only remove noncurrent versions"

@@ -36,7 +36,14 @@ uploaded, and stays on the disks until the next restore point.`,
 			if err != nil {
 				return err
 			}
-			return a.Print(all, func(b *bytes.Buffer) { a.write(b, all) })
+			return a.Print(all, func(b *bytes.Buffer) {
+				a.write(b, all)
+				if status, err := c.Status(ctx); err != nil {
+					fmt.Fprintf(b, "the nodes' findings about the archive are unknown: %s\n", command.Escape(err.Error()))
+				} else {
+					writeArchiveFindings(b, all, status.Diagnosis.Findings)
+				}
+			})
 		}),
 	}
 }
@@ -67,6 +74,16 @@ func (a archiveCommands) write(b *bytes.Buffer, all *client.Archives) {
 	}
 	if !all.Checked.IsZero() {
 		fmt.Fprintf(b, "last checked at %s\n", all.Checked.Format(time.RFC3339))
+	}
+}
+
+// writeArchiveFindings adds what single nodes have noticed. The archive is paused only when the next restore point is due.
+func writeArchiveFindings(b *bytes.Buffer, all *client.Archives, findings []client.Finding) {
+	for _, f := range findings {
+		isOfNode := f.Cause == client.CauseArchiveBehind || f.Cause == client.CauseArchiveUnreadable
+		if isOfNode || f.Cause == client.CauseArchiveFailing && all.Paused == "" {
+			fmt.Fprintf(b, "%s: %s\n", f.Cause, command.Escape(f.Message))
+		}
 	}
 }
 

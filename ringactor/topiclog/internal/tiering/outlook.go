@@ -112,7 +112,7 @@ func (a *archiver) report(ctx actor.Context) {
 	problem, lasts := actors.Problem{Cause: finding.ArchiveBehind.Cause}, a.outlook.measure(cmp.Or(first, waiting), a.env.Boot())
 	if first != nil {
 		problem.Message = fmt.Sprintf("%s, because old records stay on it: %v: %.250s", lasts, first.Log, why)
-		problem.NextStep = `see "rivven-node archive status", and test the destination with "rivven-node config check FILE --backup"`
+		problem.NextStep = `remove that cause; "rivven-node config check FILE --backup" tests the destination on this node`
 	}
 	if stuck > 1 {
 		problem.Message += fmt.Sprintf("; %d partitions are affected", stuck)
@@ -149,6 +149,23 @@ func (o *outlook) measure(p *tiered, now time.Duration) string {
 		return fmt.Sprintf("its disk has room for %d MiB, and may fill up", disk.Room>>20)
 	default:
 		seconds := min((now-o.older.at).Seconds()*float64(disk.Room)/float64(used), 1e9)
-		return fmt.Sprintf("its disk will be full in about %v", time.Duration(seconds)*time.Second)
+		return "its disk will be full in about " + roughly(time.Duration(seconds)*time.Second)
 	}
+}
+
+// roughly rounds an estimate to the largest unit of which it has at least two.
+func roughly(d time.Duration) string {
+	const day = 24 * time.Hour
+	unit, name := time.Second, "seconds"
+	switch {
+	case d >= 2*day:
+		unit, name = day, "days"
+	case d >= 2*time.Hour:
+		unit, name = time.Hour, "hours"
+	case d >= 2*time.Minute:
+		unit, name = time.Minute, "minutes"
+	case d < 2*time.Second:
+		return "a second"
+	}
+	return fmt.Sprintf("%d %s", int64(d.Round(unit)/unit), name)
 }

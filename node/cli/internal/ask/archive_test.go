@@ -1,0 +1,28 @@
+//go:build long
+
+package ask
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/hupe1980/rivven-cluster/node/client"
+)
+
+func TestArchiveStatusShowsWhatNodesHaveNoticed(t *testing.T) {
+	findings := []client.Finding{
+		{Cause: client.CauseBackupFailing, Message: "no point"},
+		{Cause: client.CauseArchiveBehind, Message: "no marker"},
+		{Cause: client.CauseArchiveFailing, Message: "no archive"},
+	}
+	for paused, want := range map[string]string{
+		"":           "archive_behind: no marker\narchive_failing: no archive\n",
+		"no archive": "archive_behind: no marker\n",
+	} {
+		var b bytes.Buffer
+		writeArchiveFindings(&b, &client.Archives{Paused: paused}, findings)
+		if b.String() != want {
+			t.Errorf("with the pause %q: got %q, want %q", paused, &b, want)
+		}
+	}
+}
