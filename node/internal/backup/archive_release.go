@@ -105,6 +105,35 @@ func (a *attempt) takeFolder(ctx context.Context) error {
 	})
 }
 
+// needsMarker reports whether the cluster's sections tie it to the destination with its marker.
+func (t *task) needsMarker(state *archive.State) bool {
+	hasOwn := func(l archive.Log) bool { return l.HasObjectsOf(state.Owner) }
+	return state.Marker != 0 && !state.AcceptsMissing && slices.ContainsFunc(t.c.archives.Logs(), hasOwn)
+}
+
+// requireMarker pauses the archive and fails if backup.to is still that of the archive, but lacks its marker. That is
+// most likely an unmounted directory. A point there would lack its archive, and vanish with the next mount. A check
+// there would declare all points lost.
+//
+// At another backup.to the points go on while the operator copies the archive. So they do if the marker merely can't be
+// read, as when a lifecycle rule has frozen it.
+func (t *task) requireMarker(ctx context.Context) error {
+	state := t.c.archives.State()
+	if state.Owner != t.note.Series || state.To != t.settings().To || !t.needsMarker(state) {
+		return nil
+	}
+	missing := archive.CheckMarker(ctx, t.retrying(), state.Owner, state.Marker)
+	if !errors.Is(missing, archive.ErrNoMarker) {
+		return nil
+	}
+	err := t.updateState(ctx, func(s *archive.State) {
+		if s.Marker == state.Marker && s.Pause != missing.Error() {
+			s.Pause, s.CheckWanted = missing.Error(), true
+		}
+	})
+	return cmp.Or(err, missing)
+}
+
 // findMarker pauses the archive unless this destination is the one that has its sections. While there are none, any will do.
 func (a *attempt) findMarker(ctx context.Context) error {
 	state, to := a.c.archives.State(), a.settings().To
@@ -116,8 +145,7 @@ func (a *attempt) findMarker(ctx context.Context) error {
 		return err
 	}
 	isElsewhere := err != nil || state.To != to
-	hasSections := slices.ContainsFunc(a.c.archives.Logs(), func(l archive.Log) bool { return l.HasObjectsOf(state.Owner) })
-	if isElsewhere && (state.Marker == 0 || !hasSections || state.AcceptsMissing) {
+	if isElsewhere && !a.needsMarker(state) {
 		return a.putMarker(ctx, state)
 	}
 	return a.updateState(ctx, func(s *archive.State) {

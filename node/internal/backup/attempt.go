@@ -138,6 +138,9 @@ func (a *attempt) every() time.Duration { return cmp.Or(a.note.Policy.Every, a.E
 
 // findPrevious finds the point that this one follows, and continues its chains if it can.
 func (a *attempt) findPrevious(ctx context.Context) error {
+	if err := a.requireMarker(ctx); err != nil {
+		return err
+	}
 	noted := a.note.newest()
 	found, err := points.Manifests(ctx, a.Bucket, a.note.Series, noted.Ticket)
 	if err != nil {

@@ -100,6 +100,9 @@ func (k *check) noteError(ctx context.Context, text string) error {
 
 // list returns the kept points, and finds those whose manifests are gone.
 func (k *check) list(ctx context.Context) ([]points.Point, error) {
+	if err := k.requireMarker(ctx); err != nil {
+		return nil, err
+	}
 	newest := k.note.newest()
 	kept, err := points.Kept(ctx, k.Bucket, k.note.Series, newest)
 	if gaps := points.Gaps(kept).Since(k.note.Losses.Since); len(gaps) > 0 {

@@ -48,6 +48,8 @@ type tieredBuckets struct {
 	gets, mostGets int
 	// held has the nodes whose uploads of sections are stored, but get no answer yet.
 	held map[int]bool
+	// beforeRequest is called with the path of each listing and each write, unless it is nil.
+	beforeRequest func(path string)
 
 	// points has each manifest by its path, and archivedInPoints the highest end of an index in any, by topic id.
 	points           map[string]*tieredPoint
@@ -121,6 +123,9 @@ func (b *tieredBucket) Get(ctx context.Context, name string, offset, length int6
 }
 
 func (b *tieredBucket) List(ctx context.Context, folder, after string) (listed []node.BucketObject, _ error) {
+	if b.of.beforeRequest != nil {
+		b.of.beforeRequest(folder)
+	}
 	if err := b.request(ctx, func(s memory.Bucket) { listed = listQuickly(s, folder, after) }); err != nil {
 		return nil, err
 	}
@@ -152,6 +157,9 @@ func (b *tieredBucket) owns(path string) bool {
 
 func (b *tieredBucket) Put(ctx context.Context, name string, data []byte) error {
 	a := b.of
+	if a.beforeRequest != nil {
+		a.beforeRequest(name)
+	}
 	if a.isFull && isOfLog(name) {
 		return syscall.ENOSPC
 	}
@@ -277,7 +285,7 @@ func (a *tieredWorld) onManifest(s memory.Bucket, path string) {
 		if l.Archive != nil {
 			removed = max(removed, l.Archive.Removed)
 		}
-		isBridged := a.logs[l.Topic] != nil && l.Start.Offset <= a.logs[l.Topic].disksFrom
+		isBridged := a.awaitsSurvivors || a.logs[l.Topic] != nil && l.Start.Offset <= a.logs[l.Topic].disksFrom
 		a.Require(archiveWhole, l.Start.Offset <= removed || isBridged, "point %d has %+v beside %+v", name.Ticket, l.Log, x)
 	}
 }

@@ -66,17 +66,26 @@ func (a *tieredWorld) jumpClock() {
 	n.JumpClock(-by)
 }
 
+func (a *tieredWorld) findings() ([]client.Finding, error) {
+	answer, err := a.anyNode().Ask(actors.NameNode, &node.GetDiagnosis{}, 10*time.Second)
+	if d, ok := answer.(*client.Diagnosis); ok {
+		return d.Findings, nil
+	}
+	return nil, fmt.Errorf("the node answers %v: %w", answer, err)
+}
+
 // awaitFinding waits until the status has a cause.
-func (a *tieredWorld) awaitFinding(cause client.Cause) {
+func (a *tieredWorld) awaitFinding(cause client.Cause) (found client.Finding) {
 	a.insist(archiveReports, func(context.Context, *node.Node) error {
-		answer, err := a.anyNode().Ask(actors.NameNode, &node.GetDiagnosis{}, 10*time.Second)
-		d, ok := answer.(*client.Diagnosis)
-		if ok && slices.ContainsFunc(d.Findings, func(f client.Finding) bool { return f.Cause == cause }) {
+		all, err := a.findings()
+		if i := slices.IndexFunc(all, func(f client.Finding) bool { return f.Cause == cause }); i >= 0 {
+			found = all[i]
 			return nil
 		}
 		a.RunFor(time.Second)
-		return fmt.Errorf("it lacks %s: %+v, %w", cause, d, err)
+		return fmt.Errorf("it lacks %s: %+v, %w", cause, all, err)
 	})
+	return found
 }
 
 // failBucket lets the destination be down, full or slow. Appends must go on, and so must the retention.

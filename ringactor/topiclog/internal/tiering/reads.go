@@ -83,15 +83,33 @@ func (n *Node) Read(ctx context.Context, r *archive.Reader, offset uint64, how R
 		return piece, ErrPending
 	}
 	confirm := archive.Part{ID: archive.PartID{Log: r.Log, End: loss.End.Offset, Offset: -2}}
-	confirm.Load = func(ctx context.Context) (any, error) { return nil, n.confirm(ctx, r, loss) }
+	confirm.Load = func(ctx context.Context) (any, error) { return nil, n.confirm(ctx, *r, offset, loss) }
 	if _, err := n.ask(ctx, &get{Part: confirm, isBrief: true}); err != nil {
 		return piece, err
 	}
 	return piece, loss
 }
 
-// confirm records a loss, unless the node may have looked in the wrong place.
-func (n *Node) confirm(ctx context.Context, r *archive.Reader, loss *archive.LossError) error {
+// confirm records the loss of the event at an offset, unless the node may have looked in the wrong place. A directory may
+// have been mounted again since the read, so it repeats that between two looks for the marker.
+func (n *Node) confirm(ctx context.Context, r archive.Reader, offset uint64, loss *archive.LossError) error {
+	if err := n.checkDestination(ctx, &r, loss); err != nil {
+		return err
+	}
+	r.Cache = nil
+	_, err := r.At(ctx, offset)
+	again, isLost := errors.AsType[*archive.LossError](err)
+	if !isLost || again.Gap() != loss.Gap() {
+		return errors.New("the destination has changed during the read")
+	}
+	if err := n.checkDestination(ctx, &r, loss); err != nil {
+		return err
+	}
+	return n.NoteLoss(ctx, archive.Log{Key: r.Log, Index: r.Index}, loss)
+}
+
+// checkDestination fails unless the reader's bucket has the markers of all clusters that may own the lost objects.
+func (n *Node) checkDestination(ctx context.Context, r *archive.Reader, loss *archive.LossError) error {
 	state := n.State()
 	if state.Marker != 0 && (state.To != n.destination().To || state.Pause != "") {
 		return errors.New(cmp.Or(state.Pause, "this node has another backup.to than the archive"))
@@ -113,5 +131,5 @@ func (n *Node) confirm(ctx context.Context, r *archive.Reader, loss *archive.Los
 			return err
 		}
 	}
-	return n.NoteLoss(ctx, archive.Log{Key: r.Log, Index: r.Index}, loss)
+	return nil
 }

@@ -85,6 +85,11 @@ func (u *upload) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// If a directory was unmounted meanwhile, the index would list objects that are elsewhere. A page that is lost together
+	// with its last section even hides released sections, because a listing can't find the chain that ends there.
+	if err := archive.CheckMarker(ctx, w.Bucket, w.Owner, u.marker); err != nil {
+		return err
+	}
 	u.meters.sections.Add(1)
 	u.meters.uploaded.Add(uint64(w.Bytes()))
 	return u.edit(u.replica, func(x *archive.Index) error {
