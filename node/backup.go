@@ -31,7 +31,8 @@ type ReadBackup = backup.Next
 // ID goes into the next request. Groups counts the groups, and Ready those with a fresh snapshot. The last
 // part lists the groups that were Omitted, and the SilentNodes that didn't say which groups they store.
 //
-// HasLogs comes with the first Snapshot, and goes into the recovery.Header. Pass each LogData to Writer.AddLogData.
+// HasLogs and RefersToArchives come with the first Snapshot, and go into the recovery.Header. Pass each LogData to
+// Writer.AddLogData.
 type BackupPart = backup.Part
 
 // Bucket stores the backups that a cluster takes on a schedule.

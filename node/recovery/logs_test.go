@@ -188,6 +188,20 @@ func TestGoldenLogsAreRestored(t *testing.T) {
 	}
 }
 
+func TestGoldenBackupThatRefersToArchivesIsRestored(t *testing.T) {
+	golden, err := os.ReadFile("testdata/logs-format6.backup")
+	check(t, err)
+	var fresh bytes.Buffer
+	_, err = recovery.NewWriter(&fresh, recovery.Header{ClusterID: "cluster", HasLogs: true, RefersToArchives: true})
+	check(t, err)
+	if !bytes.HasPrefix(golden, fresh.Bytes()) || !bytes.HasPrefix(golden, []byte("RVBACK06")) {
+		t.Errorf("such a backup begins with %q, unlike the golden one", fresh.Bytes())
+	}
+	to := logTarget(t)
+	check(t, restoreFile(golden, to))
+	hasLog(t, to, wholeLog)
+}
+
 // The golden data has the formats RVBACK05 and RVPOIN05, and one batch with 100,000 empty events from offset 10 on.
 func TestGoldenBatchOfManyRecordsIsRestored(t *testing.T) {
 	file, err := os.ReadFile("testdata/logs-format5.backup")

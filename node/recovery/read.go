@@ -44,10 +44,10 @@ func NewReader(in io.Reader) (*Reader, error) {
 	if _, err := io.ReadFull(r.in, magic); err != nil || string(magic[:6]) != streamMagic[:6] {
 		return nil, fmt.Errorf("%w: it does not start like a backup", ErrDamaged)
 	}
-	known := slices.AppendSeq([]string{streamMagic, streamMagicWithLogs}, maps.Values(earlierMagicsWithLogs))
+	known := slices.AppendSeq([]string{streamMagic, streamMagicWithLogs, streamMagicWithArchives}, maps.Values(earlierMagicsWithLogs))
 	if !slices.Contains(known, string(magic)) {
 		return nil, fmt.Errorf("%w: backup format %q, this version reads up to %q: use the version that wrote it, or a newer one",
-			ErrNewerFormat, magic[6:], streamMagicWithLogs[6:])
+			ErrNewerFormat, magic[6:], streamMagicWithArchives[6:])
 	}
 	kind, body, err := r.frame()
 	if err == nil {

@@ -20,7 +20,8 @@ import (
 // The bodies of header, group, sum and end are JSON. Each log frame is a record of package logcopy. Only a backup with logs has a
 // later version, so that earlier releases can read all others. The third differs from the second only in that its logs may contain
 // batches which release 0.10 would restore, but couldn't read. The fourth does the same for release 0.11 and large batches,
-// and the fifth for release 0.12 and batches of more than 65,536 records.
+// and the fifth for release 0.12 and batches of more than 65,536 records. The sixth is only for a backup that refers to
+// archives, which release 0.13 would restore without their records.
 const (
 	streamMagic      = "RVBACK01"
 	streamFormat     = 1
@@ -30,6 +31,9 @@ const (
 
 	streamMagicWithLogs  = "RVBACK05"
 	streamFormatWithLogs = 5
+
+	streamMagicWithArchives  = "RVBACK06"
+	streamFormatWithArchives = 6
 )
 
 // earlierMagicsWithLogs has the magics of the earlier formats with logs.
@@ -79,10 +83,15 @@ type Header struct {
 	HasLogs bool `json:"has_logs,omitempty"`
 	// HasManyRecords means that those logs may contain batches of more than 65,536 records. [NewWriter] sets it.
 	HasManyRecords bool `json:"many_records,omitempty"`
+	// RefersToArchives means that the older records of tiered topics are only in their archives.
+	RefersToArchives bool `json:"refers_to_archives,omitempty"`
 }
 
 func (h Header) version() (magic string, format int) {
-	if h.HasLogs {
+	switch {
+	case h.RefersToArchives:
+		return streamMagicWithArchives, streamFormatWithArchives
+	case h.HasLogs:
 		return streamMagicWithLogs, streamFormatWithLogs
 	}
 	return streamMagic, streamFormat

@@ -113,6 +113,7 @@ func (f *file) sendGroups(ctx context.Context) error {
 
 func (f *file) sendMetadata(ctx context.Context) error {
 	part := &Part{Snapshot: f.metadataRef, Data: f.metadataData, HasLogs: len(f.topicLogs()) > 0}
+	part.RefersToArchives = part.HasLogs && f.withoutArchive && len(f.archives.Logs()) > 0
 	f.metadataData = nil
 	return f.send(ctx, part)
 }

@@ -40,7 +40,9 @@ type Part struct {
 	Data     []byte
 	// HasLogs is set with the first Snapshot if parts with LogData follow the last group.
 	HasLogs bool
-	LogData []byte
+	// RefersToArchives is set with it if those logs lack the records that are only in archives.
+	RefersToArchives bool
+	LogData          []byte
 
 	// Done ends a backup that succeeded.
 	Done bool

@@ -234,7 +234,10 @@ func (a *tieredWorld) saveFile(file *bytes.Buffer, isWhole bool) (metadata.State
 		case part.Done:
 			return machine.State(), w.Close()
 		case part.Snapshot != nil && w == nil:
-			w, _ = recovery.NewWriter(file, recovery.Header{HasLogs: part.HasLogs}) // a buffer never fails
+			if isWhole && part.RefersToArchives {
+				return metadata.State{}, errors.New("a whole backup refers to archives")
+			}
+			w, _ = recovery.NewWriter(file, recovery.Header{HasLogs: part.HasLogs, RefersToArchives: part.RefersToArchives}) // a buffer never fails
 			err = applier.Replay(machine, part.Snapshot, bytes.NewReader(part.Data), nil)
 		}
 		if part.Snapshot != nil {

@@ -205,7 +205,7 @@ func (p *backupParts) writeEncrypted(out io.Writer, head recovery.Header, recipi
 }
 
 func (p *backupParts) write(out io.Writer, head recovery.Header) error {
-	head.HasLogs = p.part.HasLogs
+	head.HasLogs, head.RefersToArchives = p.part.HasLogs, p.part.RefersToArchives
 	w, err := recovery.NewWriter(out, head)
 	if err != nil {
 		return err
