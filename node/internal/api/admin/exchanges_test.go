@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/fortests/await"
@@ -284,6 +285,12 @@ var exchanges = []exchange{
 	{operation: "POST /v1/backup/accept", fault: mute, want: 504, code: client.CodeTimeout},
 	{operation: "POST /v1/backup/expire", want: 409, code: client.CodeRefused},
 	{operation: "POST /v1/backup/expire", fault: mute, want: 504, code: client.CodeTimeout},
+	{operation: "GET /v1/archive", want: 200},
+	{operation: "GET /v1/archive", fault: mute, want: 504, code: client.CodeTimeout},
+	{operation: "POST /v1/archive/resume", want: 409, code: client.CodeRefused},
+	{operation: "POST /v1/archive/resume", fault: mute, want: 504, code: client.CodeTimeout},
+	{operation: "POST /v1/archive/adopt", want: 409, code: client.CodeRefused},
+	{operation: "POST /v1/archive/adopt", fault: mute, want: 504, code: client.CodeTimeout},
 	{operation: "GET /v1/backup", fault: snapshotted, want: 200},
 	{operation: "GET /v1/backup", path: "/v1/backup?partial=perhaps", want: 400, code: client.CodeInvalid},
 	{operation: "GET /v1/backup", fault: halted, want: 503, code: client.CodeHalted},
@@ -371,6 +378,8 @@ func TestServerMatchesOpenAPI(t *testing.T) {
 	judge("POST /v1/backup/renew", w.url, request{method: "POST", path: "/v1/backup/renew"}, 204, "")
 	judge("POST /v1/backup/accept", w.url, request{method: "POST", path: "/v1/backup/accept"}, 204, "")
 	judge("POST /v1/backup/expire", w.url, request{method: "POST", path: "/v1/backup/expire"}, 204, "")
+	oneGroup := newWorld(t, func(c *admin.Config) { c.PIDs.Meta = c.System.NewLocalPID(actors.RaftName("counter")) })
+	judge("GET /v1/archive", oneGroup.url, request{method: "GET", path: "/v1/archive"}, 409, client.CodeRefused)
 	draining := newWorld(t)
 	for _, id := range []uint64{1, 2} {
 		draining.setUp(t, &metadata.UpdateNode{NodeId: id, Generation: 1, Drain: new(true)})
@@ -441,7 +450,9 @@ func TestServerMatchesOpenAPI(t *testing.T) {
 				"POST /v1/kafka-groups/{group}/reset", "DELETE /v1/kafka-groups/{group}", "POST /v1/topics/{name}/records",
 				"POST /v1/topics/{name}/partitions/{partition}/trim", "POST /v1/topics/{name}/partitions/{partition}/accept-loss",
 			}, operation)
-			if !seen[operation+" "+status] && !streamed && !isRare && !await.Quick() {
+			// These answers have no body, and need an archive with a loss or an inherited one, as in node/e2e.
+			needsArchive := status == "204" && strings.HasPrefix(operation, "POST /v1/archive/")
+			if !seen[operation+" "+status] && !streamed && !isRare && !needsArchive && !await.Quick() {
 				t.Errorf("%s never answered with the documented status %s", operation, status)
 			}
 		}
