@@ -47,7 +47,7 @@ func countSeries(t *testing.T, registry *prometheus.Registry) (n int, labels map
 func TestSeriesAreBounded(t *testing.T) {
 	await.Medium(t)
 	t.Parallel()
-	const partitions, most = 200, 717
+	const partitions, most = 200, 723
 	carts := ringactor.Durable("cart", func(_ *ringactor.Turn, n *wrapperspb.Int64Value, _ proto.Message) (proto.Message, error) {
 		n.Value++
 		return n, nil

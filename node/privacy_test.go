@@ -214,6 +214,9 @@ func TestUsersDataReachesOnlyThoseWhoMayReadStates(t *testing.T) {
 			if token == "caller-token" && strings.HasPrefix(path, "/v1/kinds/order/") && strings.HasSuffix(path, "/events") {
 				continue // the kind exposes them to this token
 			}
+			if token == "other-kind-token" && path == "/v1/kinds/room/actors/keys" {
+				continue // the token may read the states of this kind
+			}
 			text := ask("GET", api+path, token)
 			expectClean(path+" with "+token, text)
 			if strings.Contains(text, base64.StdEncoding.EncodeToString([]byte(marker))) {
