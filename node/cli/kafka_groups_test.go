@@ -7,12 +7,15 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/hupe1980/rivven-cluster/internal/messages/sharekind"
 	"github.com/hupe1980/rivven-cluster/node/cli"
 	"github.com/hupe1980/rivven-cluster/node/internal/fortests/shoptest"
 	"github.com/hupe1980/rivven-cluster/node/internal/kafka/kafkagroups"
+	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
 func TestKafkaGroupsAreShownAndReset(t *testing.T) {
@@ -136,7 +139,9 @@ func TestListOfConsumersSaysNothingOfKafkaWithoutGroups(t *testing.T) {
 
 func TestDeployCheckLeavesOutKafkaGroups(t *testing.T) {
 	b, shop := newWorkbench(t), newEditedShop("")
-	b.deploy(append(kafkagroups.Kinds(), shop.kinds...)...)
+	// dev waits for all kinds of an app, but that of share groups is created only with the first of them.
+	kinds := slices.DeleteFunc(kafkagroups.Kinds(), func(k ringactor.Kind) bool { return k.Name == sharekind.Name })
+	b.deploy(append(kinds, shop.kinds...)...)
 	b.until(func() error {
 		return b.command(nil, "kinds describe "+kafkagroups.KeeperName, 0, kafkagroups.KeeperName)
 	})
