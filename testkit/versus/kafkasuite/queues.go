@@ -32,6 +32,9 @@ func queueOf(name string, partitions int, s sharing) workload {
 	return workload{name: "queue/" + name, partitions: partitions, isSmall: true, batchBytes: 16 << 10, linger: time.Millisecond, open: 16_000, sharing: s}
 }
 
+// maxKafkaMembers is the default of Kafka's group.share.max.size.
+const maxKafkaMembers = 200
+
 var (
 	queueBacklog  = queueOf("backlog", 3, sharing{workers: 3, jobs: 300_000})
 	queueSingle   = queueOf("single", 3, sharing{workers: jobs.Workers, takesOne: true, jobs: 6000})
@@ -39,7 +42,7 @@ var (
 	queueDefaults = queueOf("slow/defaults", 3, sharing{workers: jobs.Workers, jobs: jobs.SlowJobs, jobTime: jobs.SlowTime})
 	queueHeld     = queueOf("held", 1, sharing{workers: 4, jobs: jobs.HeldJobs})
 	queueKill     = queueOf("kill", 3, sharing{workers: jobs.Workers, takesOne: true, jobs: jobs.KillJobs, jobTime: jobs.KillTime})
-	queueIdle     = queueOf("idle", jobs.Crowd, sharing{workers: jobs.Crowd})
+	queueIdle     = queueOf("idle", maxKafkaMembers, sharing{workers: maxKafkaMembers})
 )
 
 var queuesMix = []setup{{queueSingle, false}, {queueBacklog, false}}

@@ -24,9 +24,9 @@ var (
 )
 
 // drip sends to one partition after the other, at a steady rate. A record's latency runs from when it was due until
-// it is acknowledged, so a producer that is held up hides nothing.
+// it is acknowledged, so a producer that is held up hides nothing. A round reaches each partition at least once.
 func (s *session) drip(length time.Duration) (runner.Sample, error) {
-	latencies := make([]time.Duration, max(length/sparseInterval, 1))
+	latencies := make([]time.Duration, max(int(length/sparseInterval), s.partitions))
 	var spent cost
 	err := spent.add(s.cluster, func() (int64, error) {
 		began := time.Now()

@@ -50,12 +50,29 @@ var tables = []table{
 		{name: "large/allocated", title: "for each byte in large batches"},
 		{name: "backlog/random/allocated", title: "for each byte of a backlog"},
 	}},
-	{"sparse", "kafka --for 5s --warm-up 2m", append([]column{ours}, kafkas...), []line{
+	{"sparse", "kafka --for 1s --warm-up 2m", append([]column{ours}, kafkas...), []line{
 		{name: "sparse/30", title: "median write latency at 1,000 records a second, in 30 partitions", delays: "its p50 and p99"},
 		{name: "sparse/3k", title: "the same in 3,000 partitions", delays: "its p50 and p99"},
 		{name: "burst/3k", title: "a burst of 24,000 records into 3,000 idle partitions"},
 	}},
-	{"racks", "kafka --distance cities", []column{ours}, []line{
+	{"share-groups", "kafka --for 1s --warm-up 2m", []column{ours, kafkas[1]}, []line{
+		{name: "queue/backlog", title: "three members work off a backlog", bar: "a share group"},
+		{name: "queue/single", title: "12 members take one record for each poll"},
+		{name: "queue/slow", title: "they get 240 jobs of 200 ms"},
+		{name: "queue/slow/defaults", title: "the same with the client's defaults"},
+		{name: "queue/held", title: "how many of 9,999 jobs end while another one is held"},
+		{name: "queue/idle", title: "the servers' CPU use with 200 idle members and partitions"},
+		{name: "queue/kill", title: "the pause after a server is killed"},
+	}},
+	{"queues", "queue --for 1s", []column{ours, jetStream}, []line{
+		{name: "backlog", title: "768 workers work off a backlog", bar: "a queue"},
+		{name: "single", title: "12 workers do so, and prefetch nothing"},
+		{name: "slow", title: "they get 240 jobs of 200 ms"},
+		{name: "held", title: "how many of 9,999 jobs end while another one is held"},
+		{name: "idle", title: "the servers' CPU use with 1,000 idle workers and partitions"},
+		{name: "kill", title: "the pause after a server is killed"},
+	}},
+	{"racks", "kafka --for 1s --distance cities", []column{ours}, []line{
 		{name: "backlog/240", title: "a backlog in 240 partitions, from their leaders"},
 		{name: "backlog/240/rack", title: "the same from one zone, with `client.rack`"},
 	}},
