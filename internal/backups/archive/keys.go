@@ -15,7 +15,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/backups/bucket"
 	"github.com/hupe1980/rivven-cluster/internal/backups/logcopy"
 	"github.com/hupe1980/rivven-cluster/internal/backups/packing"
-	"github.com/hupe1980/rivven-cluster/internal/buffers"
 )
 
 // SecretBytes is the size of a key's secret.
@@ -98,11 +97,10 @@ func (s seal) appendPart(object, plain []byte) ([]byte, error) {
 
 // open is the inverse of appendPart. It leaves the part as it is, because that may be a bucket's own memory.
 func (s seal) open(part []byte, offset int64) ([]byte, error) {
-	packed, err := s.aead.Open(buffers.Get(len(part)), nonceAt(offset), part, nil)
+	packed, err := s.aead.Open(nil, nonceAt(offset), part, nil)
 	if err != nil {
 		return nil, err
 	}
-	defer buffers.Put(packed)
 	return packing.Keys(nil).Unpack(packed)
 }
 
