@@ -52,7 +52,7 @@ func (t table) markdown(rows []runner.Row) string {
 			cell, delay, synced := "", "", ""
 			r, ok := find(rows, l, c)
 			if ok {
-				cell = number(r.Value, 3) + unit(r.Unit)
+				cell = figure(r)
 			}
 			if ok && i > 0 && c != withTCP && strings.HasSuffix(cell, "/s") {
 				ratios := number(own.Value/r.Value, 2)
@@ -186,6 +186,14 @@ func number(v float64, digits int) string {
 		text = text[:i] + "," + text[i:]
 	}
 	return text
+}
+
+// figure doesn't round a count of things.
+func figure(r runner.Row) string {
+	if r.Unit == "count" && r.Value == math.Trunc(r.Value) {
+		return number(r.Value, 15)
+	}
+	return number(r.Value, 3) + unit(r.Unit)
 }
 
 func unit(name string) string {
