@@ -99,7 +99,7 @@ func (t table) costs(rows []runner.Row) string {
 	if body == "" {
 		return ""
 	}
-	head := []string{"processor time and memory"}
+	head := []string{"CPU time and memory"}
 	for _, c := range t.columns {
 		head = append(head, c.title)
 	}

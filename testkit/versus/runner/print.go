@@ -61,9 +61,9 @@ func (p tablePrinter) rows(s Suite, c Case, rows []Row) error {
 	}
 	for _, r := range rows {
 		if r.CPU > 0 && c.Per != "" {
-			_, _ = fmt.Fprintf(p.out, "  %s: %s ms of processor time for each %s, in servers and clients\n", r.System, short(r.CPU/1000), c.Per)
+			_, _ = fmt.Fprintf(p.out, "  %s: %s ms of CPU time for each %s, in servers and clients\n", r.System, short(r.CPU/1000), c.Per)
 		} else if r.CPU > 0 {
-			_, _ = fmt.Fprintf(p.out, "  %s: %s µs of processor time for each, in servers and clients\n", r.System, short(r.CPU))
+			_, _ = fmt.Fprintf(p.out, "  %s: %s µs of CPU time for each, in servers and clients\n", r.System, short(r.CPU))
 		}
 		if r.ServerCPU > 0 {
 			_, _ = fmt.Fprintf(p.out, "  %s: %s ms of that in the servers, the largest of which has %s MB\n", r.System, short(r.ServerCPU/1000), short(r.OwnMB))
@@ -107,7 +107,7 @@ func verdicts(s Suite, c Case, rows []Row) []string {
 			}
 			value, what = own.Value/other.Value, own.System+" ÷ "+limit.Against
 			if limit.CPU {
-				value, what = own.CPU/other.CPU, "processor time of "+what
+				value, what = own.CPU/other.CPU, "CPU time of "+what
 			}
 		}
 		want, holds := "≥ "+short(limit.AtLeast), value >= limit.AtLeast

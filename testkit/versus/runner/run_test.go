@@ -168,7 +168,7 @@ func TestALimitCanBeForProcessorTime(t *testing.T) {
 	if err := (tablePrinter{&out}).rows(twoSystems(), c, rows); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"ours: 30 ms of processor time for each MiB", "processor time of ours ÷ theirs: 0.6, wanted ≤ 0.5: falls short"} {
+	for _, want := range []string{"ours: 30 ms of CPU time for each MiB", "CPU time of ours ÷ theirs: 0.6, wanted ≤ 0.5: falls short"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is missing in:\n%s", want, out.String())
 		}
