@@ -45,6 +45,14 @@ func (b LeaderBounds) Offsets() (start, end uint64, ok bool) {
 	return b.bounds.Start.GetOffset(), b.bounds.End.GetOffset(), true
 }
 
+// Cursors is like Offsets, but returns the cursors of [Client.Bounds].
+func (b LeaderBounds) Cursors() (start, end Cursor, ok bool) {
+	start.Offset, end.Offset, ok = b.Offsets()
+	start.TopicID, start.Epoch = b.question.Key.TopicID, b.bounds.GetStart().GetEpoch()
+	end.TopicID, end.Epoch = b.question.Key.TopicID, b.bounds.GetEnd().GetEpoch()
+	return start, end, ok
+}
+
 // Covers reports whether the leader has said that it stores a committed event at an offset.
 func (b LeaderBounds) Covers(offset uint64) bool {
 	return b.bounds.GetStart().GetOffset() <= offset && offset < b.bounds.GetEnd().GetOffset()

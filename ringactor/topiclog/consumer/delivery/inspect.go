@@ -122,13 +122,26 @@ func partitionOf(key topic.Key, p *pb.Progress, nowMs int64) Partition {
 // Measure adds the lags and the ages of the oldest records, as far as the logs answer. It also counts the records that
 // the logs have removed as lost, and stores that, because a queue may have no worker that would notice.
 func (st *Store) Measure(ctx context.Context, logs *topiclog.Client, q *Queue) error {
+	return st.measure(ctx, logs, q, false)
+}
+
+// measure may use bounds that are a moment old if it takesHints. That spares each leader a round trip to its followers.
+func (st *Store) measure(ctx context.Context, logs *topiclog.Client, q *Queue, takesHints bool) error {
 	measured := slices.Clone(q.Partitions) // calls may outlive an error
+	questions := make([]topiclog.BoundsQuestion, len(measured))
+	for i := range measured {
+		questions[i] = topiclog.BoundsQuestion{Key: measured[i].Key, TakesHint: takesHints}
+	}
+	known := topiclog.RawOf(logs).AskLeaders(ctx, questions)
 	err := logcalls.ForEach(ctx, st, len(measured), measureTimeout, func(ctx context.Context, i int) error {
 		p := &measured[i]
-		if _, record := st.view.Partition(p.Key.Topic, p.Key.Partition); record.GetLeader() == 0 {
-			return nil
+		start, end, isKnown := known[i].Cursors()
+		if _, record := st.view.Partition(p.Key.Topic, p.Key.Partition); !isKnown && record.GetLeader() != 0 {
+			var err error
+			start, end, err = logs.Bounds(ctx, p.Key.Topic, p.Key.Partition)
+			isKnown = err == nil && end.TopicID == p.Key.TopicID
 		}
-		if start, end, err := logs.Bounds(ctx, p.Key.Topic, p.Key.Partition); err == nil && end.TopicID == p.Key.TopicID {
+		if isKnown {
 			st.countLosses(ctx, logs, q.Name, p, start.Offset)
 			p.measure(ctx, logs, start, end)
 		}
@@ -241,7 +254,7 @@ func Sum(partitions []Partition) (t Totals) {
 func (st *Store) Review(ctx context.Context, logs *topiclog.Client, name string) (*Queue, error) {
 	q, err := st.Read(ctx, name)
 	if err == nil {
-		err = st.Measure(ctx, logs, q)
+		err = st.measure(ctx, logs, q, true)
 	}
 	if err != nil {
 		return nil, err
