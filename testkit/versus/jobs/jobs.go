@@ -96,7 +96,11 @@ func (t *Tally) Pause(system string) runner.Sample {
 }
 
 // Idle returns the percent of a core that some processes use while nothing happens. It prints how much they have written.
-func Idle(system string, processes []int, length time.Duration, cpu func([]int) time.Duration) runner.Sample {
+// It first waits as long as it measures, so that the servers have finished with the last jobs.
+func Idle(system string, processes []int, round time.Duration, cpu func([]int) time.Duration) runner.Sample {
+	const rounds = 20 // with rounds of a second, that spans whole periods of heartbeats, long polls and reviews
+	length := rounds * round
+	time.Sleep(length)
 	used, written := cpu(processes), bytesWritten(processes)
 	time.Sleep(length)
 	fmt.Fprintf(os.Stderr, "%s has written %d bytes in %v\n", system, bytesWritten(processes)-written, length)

@@ -228,8 +228,7 @@ func (s *session) holdOne(time.Duration) (runner.Sample, error) {
 }
 
 func (s *session) waitForWork(length time.Duration) (runner.Sample, error) {
-	time.Sleep(idleRounds * length) // the members acknowledge what they have read
-	return jobs.Idle(s.cluster.system, s.cluster.processes(), idleRounds*length, processorTime), s.checkAssigned()
+	return jobs.Idle(s.cluster.system, s.cluster.processes(), length, processorTime), s.checkAssigned()
 }
 
 func (s *session) killAmidWork(time.Duration) (runner.Sample, error) {

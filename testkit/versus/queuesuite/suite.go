@@ -214,7 +214,5 @@ func (r *round) kill() (runner.Sample, error) {
 }
 
 func (r *round) idle() (runner.Sample, error) {
-	const idleRounds = 5
-	time.Sleep(idleRounds * r.For)
-	return jobs.Idle(r.System, []int{r.servers[0].ID(), r.servers[1].ID(), r.servers[2].ID()}, idleRounds*r.For, runner.CPU), nil
+	return jobs.Idle(r.System, []int{r.servers[0].ID(), r.servers[1].ID(), r.servers[2].ID()}, r.For, runner.CPU), nil
 }
