@@ -106,7 +106,6 @@ func (s *Server) explain(route route, err error) *client.Error {
 	// Clients take the timeout of a write for an unknown outcome, but this one is known to have had no effect.
 	if e.Code == client.CodeTimeout && !isRead && errors.Is(err, partition.ErrUnavailable) {
 		e.Code = client.CodeUnavailable
-		e.Message = strings.TrimSuffix(e.Message, orReadStale)
 	}
 	lacksPart := errors.Is(err, actors.ErrDeadLetter) || errors.Is(err, partition.ErrUnavailable)
 	if lacksPart && s.cfg.Health.Local != nil && s.cfg.Self.ClusterID() == "" {

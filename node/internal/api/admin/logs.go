@@ -147,7 +147,7 @@ func (s topicHandlers) logIn(r *http.Request, trims bool) (topic.Key, error) {
 	}
 	d, err := s.topics().Describe(r.Context(), r.PathValue("name"))
 	if err != nil {
-		return topic.Key{}, topicReadError(err)
+		return topic.Key{}, topicLookupError(err, "try again")
 	}
 	if uint64(number) >= uint64(len(d.Partitions)) {
 		return topic.Key{}, &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("topic %q has no partition %d", d.Name, number)}

@@ -76,7 +76,7 @@ func (s recordHandlers) topicIn(r *http.Request) (records.Topic, error) {
 	topics := topicHandlers{s.parts}
 	d, err := topics.topics().Describe(r.Context(), r.PathValue("name"))
 	if err != nil {
-		return records.Topic{}, topicReadError(err)
+		return records.Topic{}, topicLookupError(err, "try again")
 	}
 	t := records.Topic{
 		Name:       d.Name,

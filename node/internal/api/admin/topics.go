@@ -61,12 +61,15 @@ func (s topicHandlers) reader(stale bool) *topic.Client {
 	return s.topics()
 }
 
-const orReadStale = ", or read with stale=true"
-
-// topicReadError gives a read that ran out of time the same code as other reads of the metadata.
+// topicReadError is topicLookupError for the routes that have the parameter stale.
 func topicReadError(err error) error {
+	return topicLookupError(err, "try again, or read with stale=true")
+}
+
+// topicLookupError gives a read that ran out of time the same code as other reads of the metadata.
+func topicLookupError(err error, advice string) error {
 	if errors.Is(err, context.DeadlineExceeded) {
-		return &client.Error{Code: client.CodeTimeout, Message: err.Error() + ": try again" + orReadStale, Cause: err}
+		return &client.Error{Code: client.CodeTimeout, Message: err.Error() + ": " + advice, Cause: err}
 	}
 	return err
 }

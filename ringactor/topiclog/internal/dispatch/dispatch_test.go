@@ -12,7 +12,7 @@ import (
 func TestTimeIsUpSaysUnavailableOnce(t *testing.T) {
 	last := fmt.Errorf("%w: its archive can't be read", partition.ErrUnavailable)
 	err := TimeIsUp(nil, last)
-	if want := "unavailable: context deadline exceeded: its archive can't be read"; err.Error() != want {
+	if want := "unavailable: its archive can't be read: context deadline exceeded"; err.Error() != want {
 		t.Errorf("got %q, want %q", err, want)
 	}
 	for _, cause := range []error{partition.ErrUnavailable, context.DeadlineExceeded, last} {
