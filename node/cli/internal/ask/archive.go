@@ -36,13 +36,15 @@ uploaded, and stays on the disks until the next restore point.`,
 			if err != nil {
 				return err
 			}
-			return a.Print(all, func(b *bytes.Buffer) {
+			out := archiveStatus{Archives: all}
+			if status, err := c.Status(ctx); err != nil {
+				out.FindingsError = err.Error()
+			} else {
+				out.addFindings(status.Diagnosis.Findings)
+			}
+			return a.Print(out, func(b *bytes.Buffer) {
 				a.write(b, all)
-				if status, err := c.Status(ctx); err != nil {
-					fmt.Fprintf(b, "the nodes' findings about the archive are unknown: %s\n", command.Escape(err.Error()))
-				} else {
-					writeArchiveFindings(b, all, status.Diagnosis.Findings)
-				}
+				out.writeFindings(b)
 			})
 		}),
 	}
@@ -77,13 +79,30 @@ func (a archiveCommands) write(b *bytes.Buffer, all *client.Archives) {
 	}
 }
 
-// writeArchiveFindings adds what single nodes have noticed. The archive is paused only when the next restore point is due.
-func writeArchiveFindings(b *bytes.Buffer, all *client.Archives, findings []client.Finding) {
+// archiveStatus is the output of "archive status".
+type archiveStatus struct {
+	*client.Archives
+	Findings []client.Finding `json:"findings,omitempty"`
+	// FindingsError says why the findings are unknown.
+	FindingsError string `json:"findings_error,omitempty"`
+}
+
+// addFindings adds what single nodes have noticed. The archive is paused only when the next restore point is due.
+func (s *archiveStatus) addFindings(findings []client.Finding) {
 	for _, f := range findings {
 		isOfNode := f.Cause == client.CauseArchiveBehind || f.Cause == client.CauseArchiveUnreadable
-		if isOfNode || f.Cause == client.CauseArchiveFailing && all.Paused == "" {
-			fmt.Fprintf(b, "%s: %s\n", f.Cause, command.Escape(f.Message))
+		if isOfNode || f.Cause == client.CauseArchiveFailing && s.Paused == "" {
+			s.Findings = append(s.Findings, f)
 		}
+	}
+}
+
+func (s *archiveStatus) writeFindings(b *bytes.Buffer) {
+	if s.FindingsError != "" {
+		fmt.Fprintf(b, "the nodes' findings about the archive are unknown: %s\n", command.Escape(s.FindingsError))
+	}
+	for _, f := range s.Findings {
+		fmt.Fprintf(b, "%s: %s\n", f.Cause, command.Escape(f.Message))
 	}
 }
 

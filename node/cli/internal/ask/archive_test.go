@@ -4,6 +4,8 @@ package ask
 
 import (
 	"bytes"
+	"encoding/json"
+	"strings"
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/node/client"
@@ -20,9 +22,15 @@ func TestArchiveStatusShowsWhatNodesHaveNoticed(t *testing.T) {
 		"no archive": "archive_behind: no marker\n",
 	} {
 		var b bytes.Buffer
-		writeArchiveFindings(&b, &client.Archives{Paused: paused}, findings)
+		status := archiveStatus{Archives: &client.Archives{Paused: paused}}
+		status.addFindings(findings)
+		status.writeFindings(&b)
 		if b.String() != want {
 			t.Errorf("with the pause %q: got %q, want %q", paused, &b, want)
+		}
+		text, err := json.Marshal(status)
+		if err != nil || !bytes.Contains(text, []byte(`"topics"`)) || bytes.Count(text, []byte(`"cause"`)) != strings.Count(want, "\n") {
+			t.Errorf("with the pause %q: the JSON is %s, %v", paused, text, err)
 		}
 	}
 }
