@@ -20,6 +20,9 @@ func (d Durable) EraseKey(ctx context.Context, key string, o EraseOptions) error
 	query := url.Values{}
 	for {
 		at, err := Invoke(ctx, d.client, Operations.EraseKey(), nil, query, d.kind, key)
+		if query.Has("after") {
+			err = afterEarlierPages(err)
+		}
 		if err != nil || at.Next == "" {
 			return err
 		}

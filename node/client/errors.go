@@ -101,6 +101,17 @@ func (c Code) isTemporary() bool {
 	return false
 }
 
+// afterEarlierPages returns the error of a request that continues a change. "No effect" is true only of that one request.
+func afterEarlierPages(err error) error {
+	failure, ok := errors.AsType[*Error](err)
+	if !ok || !failure.Code.isTemporary() {
+		return err
+	}
+	partial := *failure
+	partial.Code, partial.Message = CodeUnknownOutcome, "a part of the change is made, and its next step ended with: "+failure.Message
+	return &partial
+}
+
 // Error is a failed request, reported by the server or by the client itself. Its JSON is the body of every unsuccessful answer.
 type Error struct {
 	Code       Code        `json:"code"`

@@ -171,6 +171,9 @@ func (d Durable) resolve(ctx context.Context, op operation.Of[none, *adminwire.R
 	}
 	for {
 		page, err := Invoke(ctx, d.client, op, nil, query, d.kind)
+		if count > 0 {
+			err = afterEarlierPages(err)
+		}
 		if err != nil {
 			return count, err
 		}

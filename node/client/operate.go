@@ -87,6 +87,9 @@ func (d Durable) purge(ctx context.Context, query url.Values, o PurgeOptions) (P
 	total := Purged{Removed: map[Place]uint64{}, Unreached: []string{}}
 	for {
 		page, err := Invoke(ctx, d.client, Operations.Purge(), nil, query, d.kind)
+		if query.Has("after") {
+			err = afterEarlierPages(err)
+		}
 		if err != nil {
 			return total, err
 		}
