@@ -108,7 +108,7 @@ func (operations) ApplyRepair() (op operation.Of[none, *Repair]) {
 		OptionalBody: true,
 		Body:         "A backup.",
 		Answer:       "The result. Partitions with a problem are not repaired.",
-		Errors:       []int{409},
+		Errors:       []int{409, 504},
 	})
 	return op
 }
@@ -133,7 +133,7 @@ func (operations) DeleteSetAside() (op operation.Of[none, *Repair]) {
 		Summary:    "Delete the copies that repairs have set aside.",
 		Parameters: []parameter{lostParam},
 		Answer:     "The copies that the nodes delete.",
-		Errors:     []int{409},
+		Errors:     []int{409, 504},
 	})
 	return op
 }

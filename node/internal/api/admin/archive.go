@@ -28,9 +28,19 @@ func (s backupHandlers) resumeArchive(_ http.ResponseWriter, r *http.Request) (n
 	if err != nil {
 		return nil, err
 	}
-	return s.order(r, &backup.ResumeArchive{AcceptsMissing: acceptsMissing})
+	return s.orderInSteps(r, &backup.ResumeArchive{AcceptsMissing: acceptsMissing})
 }
 
 func (s backupHandlers) adoptArchive(_ http.ResponseWriter, r *http.Request) (none, error) {
-	return s.order(r, &backup.AdoptArchive{})
+	return s.orderInSteps(r, &backup.AdoptArchive{})
+}
+
+// orderInSteps is for an order that makes several writes, to the metadata or to the destination.
+func (s backupHandlers) orderInSteps(r *http.Request, order any) (none, error) {
+	hasState := s.cfg.Self.ClusterID() != ""
+	_, err := s.order(r, order)
+	if !hasState {
+		return nil, err
+	}
+	return nil, inSteps(err)
 }

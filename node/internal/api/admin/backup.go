@@ -149,7 +149,7 @@ func (s backupHandlers) order(r *http.Request, order any) (none, error) {
 		err = noted.Err
 	}
 	if err != nil {
-		return nil, backend.GroupError(actors.GroupMeta, err)
+		return nil, backend.GroupChangeError(actors.GroupMeta, err)
 	}
 	return nil, nil
 }

@@ -3,12 +3,14 @@ package admin
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
 	"unicode/utf8"
 
 	"go.uber.org/zap"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
@@ -47,10 +49,7 @@ func (s blockHandlers) blockNode(_ http.ResponseWriter, r *http.Request, node ui
 	case len(reason) > maxReason:
 		return nil, invalid("parameter reason has %d bytes, allowed are %d", len(reason), maxReason)
 	}
-	if err := s.server().removeReplicas(r.Context(), node); err != nil {
-		return nil, err
-	}
-	if _, err := backend.Propose[*metadata.ConfigChanged](r.Context(), s.backend, &metadata.SetConfig{Key: joining.BlockedKey(node), Value: []byte(reason)}); err != nil {
+	if err := s.server().removeAndPropose(r.Context(), node, &metadata.SetConfig{Key: joining.BlockedKey(node), Value: []byte(reason)}); err != nil {
 		return nil, err
 	}
 	s.log.Info("node blocked", zap.Uint64("node_id", node), zap.String("reason", reason), zap.String("client", r.RemoteAddr))
@@ -69,11 +68,24 @@ func (s blockHandlers) unblockNode(_ http.ResponseWriter, r *http.Request, node 
 	return nil, nil
 }
 
-// removeReplicas removes a node from the metadata group. If the node leads the group, another one takes over first.
-func (s *Server) removeReplicas(ctx context.Context, node uint64) error {
-	status, err := backend.AskReplica[*consensus.Status](ctx, s.backend, s.cfg.PIDs.Meta, &consensus.GetStatus{})
+// removeAndPropose removes a node from the metadata group, and then writes a command.
+func (s *Server) removeAndPropose(ctx context.Context, node uint64, command proto.Message) error {
+	wasMember, err := s.removeReplicas(ctx, node)
 	if err != nil {
 		return err
+	}
+	_, err = backend.Propose[*consensus.Proposed](ctx, s.backend, command)
+	if wasMember {
+		return afterEffect(fmt.Sprintf("node %d has left the metadata group", node), err)
+	}
+	return err
+}
+
+// removeReplicas removes a node from the metadata group. If the node leads the group, another one takes over first.
+func (s *Server) removeReplicas(ctx context.Context, node uint64) (wasMember bool, _ error) {
+	status, err := backend.AskReplica[*consensus.Status](ctx, s.backend, s.cfg.PIDs.Meta, &consensus.GetStatus{})
+	if err != nil {
+		return false, err
 	}
 	var changes []*consensus.Change
 	for _, p := range slices.Concat(status.GetVoters(), status.GetLearners()) {
@@ -82,13 +94,13 @@ func (s *Server) removeReplicas(ctx context.Context, node uint64) error {
 		}
 	}
 	if len(changes) == 0 {
-		return nil
+		return false, nil
 	}
 	if status.GetLeader().GetNodeId() == node {
 		if err := s.backend.HandOver(ctx, actors.GroupMeta, s.cfg.PIDs.Meta); err != nil {
-			return err
+			return true, err
 		}
 	}
 	_, err = backend.AskReplica[*consensus.MembershipChanged](ctx, s.backend, s.cfg.PIDs.Meta, &consensus.ChangeMembership{Changes: changes})
-	return err
+	return true, err
 }

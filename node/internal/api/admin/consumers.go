@@ -69,7 +69,7 @@ func (s topicHandlers) resetConsumer(_ http.ResponseWriter, r *http.Request, dec
 }
 
 func consumerError(err error) error {
-	if errors.Is(err, ringactor.ErrUnavailable) {
+	if errors.Is(err, ringactor.ErrUnavailable) && !errors.Is(err, ringactor.ErrUnknownOutcome) {
 		return &client.Error{Code: client.CodeUnavailable, Message: err.Error(), Cause: err}
 	}
 	return logError(err)

@@ -26,6 +26,7 @@
 //   - Every error is JSON with a stable code, even for unknown paths and methods.
 //   - A successful answer to a write means that it is committed. If its outcome is unknown, the answer is 504 with the code
 //     unknown_outcome. The server retries writes to the configuration in a client session of the metadata group, so they are applied once.
+//     A write that fails after some of its steps has that code too, because the status 503 promises no effect (outcome.go).
 //   - Reads of the configuration are linearizable unless the request has ?stale=true.
 //   - A parameter, body or condition that a route would ignore is refused (input.go), except by
 //     probes, metrics and profiles.

@@ -22,7 +22,7 @@ func (in inspection) verifyIndex() (*client.IndexVerified, error) {
 }
 
 func (in inspection) rebuildIndex() (none, error) {
-	return nil, in.kind.RebuildIndex(in.Context(), in.PathValue("index"))
+	return nil, inSteps(in.kind.RebuildIndex(in.Context(), in.PathValue("index")))
 }
 
 func (in inspection) getOwner() (*adminwire.Owner, error) {
@@ -38,5 +38,5 @@ func (in inspection) verifyUnique() (*client.UniqueCheck, error) {
 }
 
 func (in inspection) dropUnique() (none, error) {
-	return nil, in.kind.RetireUnique(in.Context(), in.PathValue("index"))
+	return nil, inSteps(in.kind.RetireUnique(in.Context(), in.PathValue("index")))
 }

@@ -44,6 +44,8 @@ func (s memberHandlers) setDrain(w http.ResponseWriter, r *http.Request, id uint
 			return nil, err
 		}
 		s.log.Info("drain of a node changed", zap.Uint64("node_id", n.GetNodeId()), zap.Bool("drain", drain), zap.String("client", r.RemoteAddr))
+		status, err := s.getDrain(w, r, id)
+		return status, afterEffect(fmt.Sprintf("the change to the drain of node %d is stored", id), err)
 	}
 	return s.getDrain(w, r, id)
 }
@@ -183,11 +185,5 @@ func (s memberHandlers) removeMember(_ http.ResponseWriter, r *http.Request, id 
 	if held.Replicas > 0 {
 		return nil, refused(`node %d still has replicas of %s, whose data could be lost: move them to other nodes first, with "rivven-node members drain %d"`, id, plural.Of(held.Replicas, "partition"), id)
 	}
-	if err := s.server().removeReplicas(r.Context(), id); err != nil {
-		return nil, err
-	}
-	if _, err := backend.Propose[*metadata.NodeChanged](r.Context(), s.backend, &metadata.DeregisterNode{NodeId: id, Generation: n.GetGeneration()}); err != nil {
-		return nil, err
-	}
-	return nil, nil
+	return nil, s.server().removeAndPropose(r.Context(), id, &metadata.DeregisterNode{NodeId: id, Generation: n.GetGeneration()})
 }

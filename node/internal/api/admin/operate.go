@@ -25,7 +25,11 @@ func setPause(paused bool) inspector[*client.PauseSet] {
 		if err != nil {
 			return nil, err
 		}
-		return in.kind.SetPause(in.Context(), key, paused)
+		set, err := in.kind.SetPause(in.Context(), key, paused)
+		if in.all {
+			err = inSteps(err)
+		}
+		return set, err
 	}
 }
 
@@ -39,7 +43,8 @@ func (in inspection) purge() (*adminwire.Purged, error) {
 		return nil, err
 	}
 	senders := func() ([]string, error) { return in.server.durableKinds(in.Context()) }
-	return in.kind.Purge(key, in.keepReminders, senders).Continue(in.Context(), in.Get("after"))
+	page, err := in.kind.Purge(key, in.keepReminders, senders).Continue(in.Context(), in.Get("after"))
+	return page, inSteps(err)
 }
 
 func (in inspection) eraseKey() (*adminwire.Erasing, error) {

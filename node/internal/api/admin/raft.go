@@ -118,7 +118,7 @@ func (s raftHandlers) transferLeadership(_ http.ResponseWriter, r *http.Request,
 	}
 	done, err := backend.AskReplica[*consensus.LeadershipTransferred](r.Context(), s.backend, s.backend.Replica(group), message)
 	if err != nil {
-		return nil, backend.GroupError(group, err)
+		return nil, backend.GroupChangeError(group, err)
 	}
 	return &client.RaftTransferred{Leader: done.GetLeader().GetNodeId(), Term: done.GetTerm()}, nil
 }
@@ -140,7 +140,7 @@ func (s raftHandlers) voterOn(ctx context.Context, group string, node uint64) (u
 func (s raftHandlers) takeSnapshot(_ http.ResponseWriter, r *http.Request, group string) (*client.RaftSnapshot, error) {
 	taken, err := backend.AskReplica[*consensus.SnapshotTaken](r.Context(), s.backend, s.backend.Replica(group), &consensus.TakeSnapshot{})
 	if err != nil {
-		return nil, backend.GroupError(group, err)
+		return nil, backend.GroupChangeError(group, err)
 	}
 	return &client.RaftSnapshot{Index: taken.GetIndex()}, nil
 }
@@ -170,7 +170,7 @@ func (s raftHandlers) changeMembers(_ http.ResponseWriter, r *http.Request, grou
 	done, err := backend.AskReplica[*consensus.MembershipChanged](r.Context(), s.backend, s.backend.Replica(group),
 		&consensus.ChangeMembership{Changes: []*consensus.Change{{Kind: kind, Peer: peer}}})
 	if err != nil {
-		return nil, backend.GroupError(group, err)
+		return nil, backend.GroupChangeError(group, err)
 	}
 	return &client.RaftMembers{Index: done.GetIndex(), Voters: nodeIDs(done.GetVoters()), Learners: nodeIDs(done.GetLearners())}, nil
 }

@@ -46,7 +46,7 @@ func (s repairHandlers) repair(w http.ResponseWriter, r *http.Request, apply boo
 	}
 	if apply {
 		if err := repair.Outcome(live.Ask(ctx, s.cfg.System, s.cfg.System.NewLocalPID(repair.Name), &repair.Apply{Run: run, Cancelled: ctx.Err})); err != nil {
-			return nil, &client.Error{Code: client.CodeUnavailable, Message: fmt.Sprintf("the repair was interrupted, repeat it: %v", err)}
+			return nil, &client.Error{Code: client.CodeUnknownOutcome, Message: fmt.Sprintf("the repair was interrupted, repeat it: %v", err)}
 		}
 	}
 	return new(run.Report()), nil
@@ -68,7 +68,7 @@ func (s repairHandlers) deleteSetAside(w http.ResponseWriter, r *http.Request) (
 		asked[c.Node] = true
 		pid := actor.NewPID(plan.State.Node(c.Node).GetAddress(), repair.Name)
 		if err := repair.Outcome(live.Ask(ctx, s.cfg.System, pid, &repair.DeleteSetAside{})); err != nil {
-			return nil, &client.Error{Code: client.CodeUnavailable, Message: fmt.Sprintf("node %d: %v: try again", c.Node, err)}
+			return nil, &client.Error{Code: client.CodeUnknownOutcome, Message: fmt.Sprintf("some copies may be deleted, but node %d has failed: %v: try again", c.Node, err)}
 		}
 	}
 	out := run.Report()

@@ -37,13 +37,14 @@ func (in inspection) rebuildUnique() (*client.UniqueCheck, error) {
 	index := in.PathValue("index")
 	step, err := in.kind.CheckUnique(in.Context(), index, true, cursor)
 	if err != nil || revision == 0 {
-		return step, err
+		return step, inSteps(err)
 	}
 	if step.Next != "" {
 		step.Next = fmt.Sprintf("%s.%d", step.Next, revision)
 		return step, nil
 	}
-	return step, in.server.writeNote(in.Context(), repairnotes.Rebuilt(in.PathValue("name"), index, revision))
+	err = in.server.writeNote(in.Context(), repairnotes.Rebuilt(in.PathValue("name"), index, revision))
+	return step, afterEffect("the index is rebuilt", err)
 }
 
 func (in inspection) rebuildCursor() (cursor string, revision uint64, err error) {

@@ -39,5 +39,15 @@ func (s wipeHandlers) beginWipe(_ http.ResponseWriter, r *http.Request) (*client
 	if err != nil {
 		return nil, err
 	}
-	return cluster.Begin(r.Context(), time.Now())
+	propose, hasBegun := cluster.Propose, false
+	cluster.Propose = func(ctx context.Context, command proto.Message) error {
+		err := propose(ctx, command)
+		hasBegun = hasBegun || err == nil
+		return err
+	}
+	status, err := cluster.Begin(r.Context(), time.Now())
+	if hasBegun {
+		err = afterEffect("the wipe has begun", err)
+	}
+	return status, err
 }

@@ -44,10 +44,16 @@ func explainRead(group string, err error) error {
 
 // Delete removes a group with its offsets. The group must have no members.
 func (in *Inspector) Delete(ctx context.Context, name string) error {
-	if _, err := in.groups.ask(ctx, name, &groupspb.Describe{}); err != nil { // so that an outage leaves no doubt about the outcome
+	a, err := in.groups.ask(ctx, name, &groupspb.Describe{}) // so that an outage leaves no doubt about the outcome
+	if err != nil {
 		return explainRead(name, err)
 	}
-	return explain(name, in.groups.Delete(ctx, name))
+	err = explain(name, in.groups.Delete(ctx, name))
+	isRefused := errors.Is(err, ErrHasMembers) || errors.Is(err, ringactor.ErrNotFound)
+	if err != nil && !isRefused && a.ShareGroup != nil { // its delivery state is deleted key by key
+		return fmt.Errorf("%w: the group may be deleted in part, so repeat this: %s", ringactor.ErrUnknownOutcome, err.Error())
+	}
+	return err
 }
 
 // Reset moves all the offsets that r names, or none. The group must have no members.

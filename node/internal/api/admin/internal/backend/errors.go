@@ -5,14 +5,26 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
-// APIError converts an error to one of the API.
+// APIError converts an error to one of the API. If it joins several errors, an unknown outcome counts before all others.
 func APIError(err error) *client.Error {
+	out := firstAPIError(err)
+	isUnknown := func(err error) bool {
+		return errors.Is(err, partition.ErrUnknownOutcome) || errors.Is(err, client.CodeUnknownOutcome)
+	}
+	if isUnknown(err) && !isUnknown(out) { // a read that has timed out has the unknown outcome as its Cause
+		return &client.Error{Code: client.CodeUnknownOutcome, Message: err.Error()}
+	}
+	return out
+}
+
+func firstAPIError(err error) *client.Error {
 	var own *client.Error
 	var group *consensus.Error
 	var ring *partition.Error
@@ -107,5 +119,19 @@ func GroupError(group string, err error) error {
 		out.Code = client.CodeUnavailable
 	}
 	out.Message = fmt.Sprintf("group %s: %s", group, out.Message)
+	return out
+}
+
+// GroupChangeError is [GroupError] for a request that changes something. Without a clear answer, its outcome is unknown.
+func GroupChangeError(group string, err error) error {
+	if err == nil {
+		return nil
+	}
+	code := APIError(err).Code
+	wasNotSent := errors.Is(err, actors.ErrDeadLetter) && !errors.Is(err, actors.ErrLost)
+	out := APIError(GroupError(group, err))
+	if out.Code == client.CodeUnavailable && (code == client.CodeUnknownOutcome || code == client.CodeInternal && !wasNotSent) {
+		out.Code = client.CodeUnknownOutcome
+	}
 	return out
 }
