@@ -285,11 +285,8 @@ var exchanges = []exchange{
 	{operation: "POST /v1/backup/accept", fault: mute, want: 504, code: client.CodeTimeout},
 	{operation: "POST /v1/backup/expire", want: 409, code: client.CodeRefused},
 	{operation: "POST /v1/backup/expire", fault: mute, want: 504, code: client.CodeTimeout},
-	{operation: "GET /v1/archive", want: 200},
 	{operation: "GET /v1/archive", fault: mute, want: 504, code: client.CodeTimeout},
-	{operation: "POST /v1/archive/resume", want: 409, code: client.CodeRefused},
 	{operation: "POST /v1/archive/resume", fault: mute, want: 504, code: client.CodeTimeout},
-	{operation: "POST /v1/archive/adopt", want: 409, code: client.CodeRefused},
 	{operation: "POST /v1/archive/adopt", fault: mute, want: 504, code: client.CodeTimeout},
 	{operation: "GET /v1/backup", fault: snapshotted, want: 200},
 	{operation: "GET /v1/backup", path: "/v1/backup?partial=perhaps", want: 400, code: client.CodeInvalid},
@@ -410,6 +407,8 @@ func TestServerMatchesOpenAPI(t *testing.T) {
 	exchangeWithConsumers(t, judge)
 	exchangeWithKafkaGroups(t, judge)
 	exchangeWithQueues(t, judge)
+	exchangeWithArchive(t, judge)
+	exchangePartialWrites(t, judge)
 	exchangeUnderDev(t, judge)
 	exchangeWithUsers(t, judge)
 	locked := newWorld(t, withTokens(t, "s3cret"))
@@ -445,14 +444,7 @@ func TestServerMatchesOpenAPI(t *testing.T) {
 		for status := range op["responses"].(object) {
 			// Events of kinds need real partitions: TestHTTPEvents in package node and the tests of package client have these answers.
 			streamed := strings.Contains(operation, " /v1/kinds/") && strings.HasSuffix(operation, "/events") && (status == "200" || status == "410")
-			// These read their group or their topic first, so the cluster would have to fail between two requests.
-			isRare := status == "504" && slices.Contains([]string{
-				"POST /v1/kafka-groups/{group}/reset", "DELETE /v1/kafka-groups/{group}", "POST /v1/topics/{name}/records",
-				"POST /v1/topics/{name}/partitions/{partition}/trim", "POST /v1/topics/{name}/partitions/{partition}/accept-loss",
-			}, operation)
-			// These answers have no body, and need an archive with a loss or an inherited one, as in node/e2e.
-			needsArchive := status == "204" && strings.HasPrefix(operation, "POST /v1/archive/")
-			if !seen[operation+" "+status] && !streamed && !isRare && !needsArchive && !await.Quick() {
+			if !seen[operation+" "+status] && !streamed && !await.Quick() {
 				t.Errorf("%s never answered with the documented status %s", operation, status)
 			}
 		}
