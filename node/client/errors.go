@@ -116,7 +116,7 @@ func afterEarlierPages(err error) error {
 type Error struct {
 	Code       Code        `json:"code"`
 	Message    string      `json:"message"`
-	Reason     string      `json:"reason,omitempty"`                  // that the handler of a kind gave for a refusal
+	Reason     string      `json:"reason,omitempty"`                  // that the handler of a kind gave for a refusal, or beyond_end for a read of records
 	Condition  *int        `json:"condition,omitempty"`               // index of the first false condition of a transaction
 	Leader     uint64      `json:"leader,omitempty" openapi:"NodeID"` // node id of the leader, if known; it may be outdated
 	Conditions []Condition `json:"conditions,omitempty"`              // of /readyz?verbose

@@ -27,6 +27,9 @@ const (
 	FromEnd    RecordStart = "end" // only records that are yet to come
 )
 
+// ReasonBeyondEnd is the [Error.Reason] of a read that fails with [CodeInvalid] because its offset lies after the log's end.
+const ReasonBeyondEnd = "beyond_end"
+
 // RecordQuery selects records. Set at most one of From, Offset and Time. Without any, the read begins with the newest
 // record and goes back in time. All others go forward. The partitions are merged by the times of their records.
 type RecordQuery struct {

@@ -9,11 +9,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
@@ -163,17 +163,15 @@ func addValues(ctx context.Context, c *client.Client, all []deadRecord) error {
 	}
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	var reading sync.WaitGroup
-	for first := range readsAtOnce {
-		reading.Go(func() {
-			for i := first; i < len(runs) && ctx.Err() == nil; i += readsAtOnce {
-				if err := readRun(ctx, c, runs[i]); err != nil {
-					fail(err)
-				}
-			}
-		})
-	}
-	reading.Wait()
+	fanout.Wait(len(runs), readsAtOnce, func(i int) error {
+		if ctx.Err() != nil {
+			return nil
+		}
+		if err := readRun(ctx, c, runs[i]); err != nil {
+			fail(err)
+		}
+		return nil
+	})
 	return context.Cause(ctx)
 }
 
@@ -184,8 +182,8 @@ func readRun(ctx context.Context, c *client.Client, run []deadRecord) error {
 	for len(run) > 0 {
 		query.Limit = int(min(run[len(run)-1].Offset-run[0].Offset+1, client.MaxRecords))
 		page, err := c.ReadRecords(ctx, topic, query)
-		if errors.Is(err, client.CodeInvalid) && query.Cursor == "" { // a loss has cut the log before this offset
-			return nil
+		if failure, ok := errors.AsType[*client.Error](err); ok && failure.Reason == client.ReasonBeyondEnd {
+			return nil // a loss has cut the log before this offset
 		} else if err != nil {
 			return err
 		}

@@ -4845,7 +4845,7 @@ components:
           - timeout
           - unknown_outcome
         message: {type: string}
-        reason: {type: string, description: That the handler of a kind gave for a refusal.}
+        reason: {type: string, description: 'That the handler of a kind gave for a refusal, or beyond_end for a read of records.'}
         condition: {type: integer, description: Index of the first false condition of a transaction.}
         leader: {$ref: '#/components/schemas/NodeID', description: 'Node id of the leader, if known; it may be outdated.'}
         conditions:

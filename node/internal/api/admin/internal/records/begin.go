@@ -2,6 +2,7 @@ package records
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"time"
 
@@ -77,7 +78,8 @@ func (s *Service) locate(ctx context.Context, t Topic, q *client.RecordQuery, p 
 	case q.Time != nil:
 		start, err = s.logs.Seek(ctx, t.Name, p.partition, *q.Time)
 	case q.Offset != nil && *q.Offset > end.Offset:
-		err = invalid("the offset is %d, but partition %d ends at %d", *q.Offset, p.partition, end.Offset)
+		message := fmt.Sprintf("the offset is %d, but partition %d ends at %d", *q.Offset, p.partition, end.Offset)
+		err = &client.Error{Code: client.CodeInvalid, Reason: client.ReasonBeyondEnd, Message: message}
 	case q.Offset != nil: // if that is before the start, the read reports what is gone
 		start.Offset = *q.Offset
 		start.Epoch = 0

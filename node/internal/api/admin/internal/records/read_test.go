@@ -319,3 +319,11 @@ func FuzzCursor(f *testing.F) {
 		}
 	})
 }
+
+func TestReadBeyondTheEndGivesItsReason(t *testing.T) {
+	logs := evenLogs(1, 3, 1)
+	_, err := New(logs).Read(t.Context(), t.Context(), logs.topic(), &client.RecordQuery{Offset: new(uint64(99))})
+	if failure, ok := errors.AsType[*client.Error](err); !ok || failure.Code != client.CodeInvalid || failure.Reason != client.ReasonBeyondEnd {
+		t.Errorf("got %#v", err)
+	}
+}
