@@ -70,7 +70,7 @@ var settings = []setting{
 			"It doesn't delay the failover of logs or kinds: gossip.profile and raft.profile control that.",
 		"",
 	},
-	{"partitioning.replacement_delay_ms", func(c *Config) any { return &c.Partitioning.ReplacementDelay }, "How long a member may be away before its replicas are created on others, and before an unclean election gives up its data. Longer than a restart.", ""},
+	{"partitioning.replacement_delay_ms", func(c *Config) any { return &c.Partitioning.ReplacementDelay }, "How long a member may be away before its replicas are created on others, and before an unclean election picks a node without data. Longer than a restart.", ""},
 
 	{"tls.ca", func(c *Config) any { return &c.TLS.CA }, "The cluster's CA certificate. Default: <data_dir>/tls/ca.pem.", "rivven-data/node1/tls/ca.pem"},
 	{"tls.cert", func(c *Config) any { return &c.TLS.Cert }, "The node's certificate. Default: <data_dir>/tls/node.pem.", "rivven-data/node1/tls/node.pem"},

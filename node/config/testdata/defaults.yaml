@@ -96,7 +96,7 @@ cluster:
     # new leaders, replacement_delay_ms starts, and a client node is forgotten. Unclean elections wait as long.
     # It doesn't delay the failover of logs or kinds: gossip.profile and raft.profile control that.
     failover_grace_ms: 15000
-    # How long a member may be away before its replicas are created on others, and before an unclean election gives up its data. Longer than a restart.
+    # How long a member may be away before its replicas are created on others, and before an unclean election picks a node without data. Longer than a restart.
     replacement_delay_ms: 300000
 
   tls:
