@@ -35,7 +35,7 @@ func (d Directory) path(name string) (string, error) {
 	case err != nil:
 		return "", Outage(fmt.Errorf("the directory %s does not exist or can't be read: create or mount it", d))
 	case !info.IsDir():
-		return "", fmt.Errorf(`%s is a file, and restore points need a directory or a bucket: for a file of "backup save", use "backup inspect" or "backup restore"`, d)
+		return "", fmt.Errorf(`%s is a file, and restore points need a directory or a bucket: name one, or, for a file of "backup save", use "backup inspect" or "backup restore"`, d)
 	}
 	return filepath.Join(string(d), filepath.FromSlash(name)), nil
 }

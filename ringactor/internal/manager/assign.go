@@ -41,7 +41,7 @@ func (c *controller) assign(t *metadata.Topic, first, end uint32) ([]*metadata.A
 	}
 	for _, s := range plan.Stuck {
 		if s.Index >= first && t.Tracked {
-			return nil, failed(partition.CodeNotEnoughNodes, "topic %q: %s that declare it", t.Name, s.Cause)
+			return nil, failed(partition.CodeNotEnoughNodes, "topic %q: %s that can store it", t.Name, s.Cause)
 		} else if s.Index >= first {
 			return nil, failed(partition.CodeNotEnoughNodes, "topic %q: %s", t.Name, s.Cause)
 		}

@@ -62,7 +62,8 @@ func (c *Conn) checkHeader(h header, size int) error {
 	}
 	switch {
 	case !isKnown:
-		return Violate(meters.Unsupported, "the request %s (%d) isn't supported", kmsg.NameForKey(h.key), h.key)
+		return Violate(meters.Unsupported, "the request %s (%d) isn't supported, or the client speaks TLS or HTTP where this port doesn't",
+			kmsg.NameForKey(h.key), h.key)
 	case h.Version < r.MinVersion, h.Version > r.MaxVersion && h.key != kmsg.ApiVersions.Int16():
 		return Violate(meters.Unsupported, "%s has version %d, want %d to %d", r.Key.Name(), h.Version, r.MinVersion, r.MaxVersion)
 	case c.needsNoCredential && c.server.Tokens.AreRequired():
