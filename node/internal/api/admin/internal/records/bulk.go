@@ -18,13 +18,15 @@ import (
 const (
 	// A read is a bulk read from minBulkLimit records a page on.
 	minBulkLimit = 1000
-	// bulkBytes is what a bulk read fetches of all its partitions together, which limits their number.
-	bulkBytes         = 16 << 20
-	maxBulkPartitions = bulkBytes / firstFetchBytes
-	// A node keeps the pages of so many reads, for so long, unless they weigh more.
-	maxKeptReads  = maxReads
-	keptFor       = 2 * time.Second
-	maxKeptWeight = 4 * bulkBytes
+	// bulkBytes is what a bulk read fetches of all its partitions together.
+	bulkBytes = 16 << 20
+	// maxHeldWeight limits the pages of one read. Small events weigh far more than their bytes, so each page is cut to its
+	// share of maxHeldEvents, or else the first pages would leave no room for the others.
+	maxHeldWeight = 4 * bulkBytes
+	maxHeldEvents = maxHeldWeight / 2 / recordWeight
+	// A node keeps the pages of so many reads, for so long.
+	maxKeptReads = maxReads
+	keptFor      = 2 * time.Second
 )
 
 // heldPages has the page that a bulk read has last fetched of each partition.
@@ -38,12 +40,31 @@ type heldPage struct {
 	weight int
 }
 
-func holdPage(in *page, from uint64) heldPage {
-	held := heldPage{page: in, from: from}
-	for i := range in.Events {
-		held.weight += recordWeight + sizeOf(&in.Events[i])
+// hold replaces the page of a part, and may cut the new one. It reports false if this is no bulk read or if there is
+// no room, as with many partitions whose batches are larger than their fetches.
+func (s *scan) hold(p *part, in *page) bool {
+	if s.held == nil {
+		return false
 	}
-	return held
+	delete(s.held, p.partition)
+	count := min(len(in.Events), max(1, maxHeldEvents/len(s.cursor.parts)))
+	held := heldPage{page: in, from: p.from, weight: count * recordWeight}
+	for i := range in.Events { // those that are cut off share their memory with the others
+		held.weight += sizeOf(&in.Events[i])
+	}
+	total := held.weight
+	for _, other := range s.held {
+		total += other.weight
+	}
+	if total > maxHeldWeight {
+		return false
+	}
+	if count < len(in.Events) {
+		in.Events = slices.Clone(in.Events[:count])
+		in.Next, in.isClipped = in.Events[count-1].Next, false
+	}
+	s.held[p.partition] = held
+	return true
 }
 
 func (p *page) hasUndecided() bool {
@@ -52,7 +73,7 @@ func (p *page) hasUndecided() bool {
 
 // isBulk reports whether a scan should hold its pages.
 func (s *scan) isBulk() bool {
-	return !s.cursor.isBackward && s.filter == nil && s.merge.limit >= minBulkLimit && len(s.cursor.parts) <= maxBulkPartitions
+	return !s.cursor.isBackward && s.filter == nil && s.merge.limit >= minBulkLimit
 }
 
 func (s *scan) bulkFetchBytes() int { return min(bulkBytes/len(s.cursor.parts), storage.MaxBytes) }
@@ -71,7 +92,7 @@ func (h heldPages) restOf(p *part) *page {
 // turnOf returns the highest rank up to which a part goes on before another one is due.
 func (s *scan) turnOf(p *part) int64 {
 	turn := int64(math.MaxInt64)
-	for i := 0; s.held != nil && i < len(s.cursor.parts); i++ {
+	for i := range s.cursor.parts {
 		if other := &s.cursor.parts[i]; other != p && other.remaining() > 0 {
 			turn = min(turn, other.rank)
 		}
@@ -106,14 +127,10 @@ func (k *keptReads) take(cursor string) heldPages {
 
 // keep leaves out the pages with undecided transactions, whose fates may change at any moment.
 func (k *keptReads) keep(cursor string, c *cursor, pages heldPages) {
-	kept, weight := &keptRead{cursor, heldPages{}}, 0
+	kept := &keptRead{cursor, heldPages{}}
 	for i := range c.parts {
 		p := &c.parts[i]
-		if p.remaining() == 0 || pages.restOf(p) == nil || pages[p.partition].hasUndecided() {
-			continue
-		}
-		weight += pages[p.partition].weight
-		if weight <= maxKeptWeight {
+		if p.remaining() > 0 && pages.restOf(p) != nil && !pages[p.partition].hasUndecided() {
 			kept.pages[p.partition] = pages[p.partition]
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"time"
 
@@ -160,7 +161,7 @@ func (s *scan) growFetches() {
 func (s *scan) stepForward(ctx context.Context, p *part) error {
 	p.waitsFor = noObstacle
 	if rest := s.held.restOf(p); rest != nil {
-		s.takeForward(p, rest)
+		s.takeForward(p, rest, s.turnOf(p))
 		return nil
 	}
 	fetching := ctx
@@ -175,11 +176,10 @@ func (s *scan) stepForward(ctx context.Context, p *part) error {
 	case lost != nil:
 		s.cursor.total += at.Offset - lost.Next.Offset
 		s.skipped = append(s.skipped, p.goBack(lost))
+	case err == nil && s.hold(p, in):
+		s.takeForward(p, in, s.turnOf(p))
 	case err == nil:
-		if s.held != nil {
-			s.held[p.partition] = holdPage(in, at.Offset)
-		}
-		s.takeForward(p, in)
+		s.takeForward(p, in, math.MaxInt64)
 	case s.passesFaults && ctx.Err() == nil:
 		p.fault = err
 		s.stop(p, noAnswer)
@@ -189,9 +189,9 @@ func (s *scan) stepForward(ctx context.Context, p *part) error {
 	return nil
 }
 
-// takeForward moves a part through a page.
-func (s *scan) takeForward(p *part, in *page) {
-	began, turn := p.from, s.turnOf(p)
+// takeForward moves a part through a page, up to the rank turn.
+func (s *scan) takeForward(p *part, in *page, turn int64) {
+	began := p.from
 	for i := range in.Events {
 		e := &in.Events[i]
 		if s.cursor.rankOf(e.Time.UnixMilli()) > turn {
