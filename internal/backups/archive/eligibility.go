@@ -9,6 +9,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/kafkasettings"
 )
 
+const onlyInArchive = "some of its records are only in the archive, so it needs tiered storage and backups"
+
 // Eligibility has what decides, beside a topic's settings, whether the topic can have tiered storage. The controller
 // checks it for each request, and Kafka's server for those that only validate, which never reach the controller.
 //
@@ -52,12 +54,11 @@ func (e Eligibility) Check(settings map[string]string) error {
 // The index belongs to the topic's id, so readers, trims and the retention would still reach the archive. But nothing
 // would be uploaded until the disks are full, and without backups no check would delete any object.
 func CheckAdoption(settings map[string]string) error {
-	const why = "some of its records are only in the archive, so it needs tiered storage and backups"
 	switch {
 	case !(kafkasettings.Topic{Settings: settings}).IsTiered():
-		return fmt.Errorf("%s: add the setting %s or %s", why, kafkasettings.LocalAgeKey, kafkasettings.LocalBytesKey)
+		return fmt.Errorf("%s: add the setting %s or %s", onlyInArchive, kafkasettings.LocalAgeKey, kafkasettings.LocalBytesKey)
 	case !logcopy.IsWanted(settings):
-		return fmt.Errorf("%s: set %s=true", why, logcopy.Setting)
+		return fmt.Errorf("%s: set %s=true", onlyInArchive, logcopy.Setting)
 	}
 	return nil
 }
@@ -70,8 +71,7 @@ func (e Eligibility) CheckChange(before, after map[string]string, partitions uin
 	if endsBackups || was.IsTiered() && !is.IsTiered() {
 		for partition := range partitions {
 			if indexOf(partition).HasSections() {
-				return fmt.Errorf("some of its records are only in the archive, so it needs tiered storage and backups: "+
-					"to keep more on the disks, raise %s or %s", kafkasettings.LocalAgeKey, kafkasettings.LocalBytesKey)
+				return fmt.Errorf("%s: to keep more on the disks, raise %s or %s", onlyInArchive, kafkasettings.LocalAgeKey, kafkasettings.LocalBytesKey)
 			}
 		}
 	}
