@@ -41,6 +41,11 @@ func CheckMarker(ctx context.Context, b bucket.Bucket, owner string, token uint6
 	return err
 }
 
+// Marked returns a bucket that fails with [ErrNoMarker] instead of lacking or taking objects where the marker isn't.
+func Marked(b bucket.Bucket, owner string, token uint64) bucket.Bucket {
+	return bucket.Witnessed(b, func(ctx context.Context, b bucket.Bucket) error { return CheckMarker(ctx, b, owner, token) })
+}
+
 // PutClaim stops the deletions of a folder's owner.
 func PutClaim(ctx context.Context, b bucket.Bucket, owner, by string) error {
 	return b.Put(ctx, ClaimPath(owner, by), []byte(claimText))

@@ -66,6 +66,7 @@ func (c *Catalog) Adopt(ctx context.Context, d Destination, now time.Time) (adop
 	case state.WhyNoUploads(d) != "":
 		return nil, refusal(state.WhyNoUploads(d))
 	}
+	d.Bucket = Marked(d.Bucket, state.Owner, state.Marker) // an unmounted directory shows no cluster that still runs
 	for _, owner := range ancestors {
 		isHere, claimedBy, err := Markers(ctx, d.Bucket, owner)
 		if err != nil {

@@ -137,6 +137,38 @@ func (d Directory) Delete(_ context.Context, names []string) error {
 	return nil
 }
 
+// Pin implements [Volume]. It keeps the directory open, which prevents an ordinary unmount. On Linux its paths also begin
+// at that descriptor, and so outlast a lazy unmount or a new mount. An [os.Root] would refuse an operator's symbolic links.
+func (d Directory) Pin(use func(Bucket) error) error {
+	path, err := d.path("")
+	if err != nil {
+		return err
+	}
+	f, err := os.Open(path) //nolint:gosec // the operator's directory
+	if err != nil {
+		return Outage(errors.New(err.Error())) // the cause could pass for a missing object
+	}
+	defer func() { _ = f.Close() }() // it was only held
+	held := fmt.Sprint("/proc/self/fd/", f.Fd())
+	if _, err := os.Lstat(held); err != nil {
+		return use(d)
+	}
+	return use(wrapped{Directory(held), func(ctx context.Context, call func(context.Context) error) error {
+		if err := call(ctx); err != nil {
+			return rewordedError{err, strings.ReplaceAll(err.Error(), held, path)}
+		}
+		return nil
+	}})
+}
+
+type rewordedError struct {
+	cause error
+	text  string
+}
+
+func (e rewordedError) Error() string { return e.text }
+func (e rewordedError) Unwrap() error { return e.cause }
+
 // removeLeftovers ignores errors, because the next call tries again.
 func removeLeftovers(dir string) {
 	entries, _ := os.ReadDir(dir)

@@ -62,6 +62,19 @@ func Open(ctx context.Context, b bucket.Bucket, p Point) (*Reader, error) {
 	return &Reader{Manifest: m, Point: p, bucket: b}, nil
 }
 
+// Witness is a [bucket.Witness] for those who read a point. Without it, a restore that may skip damaged objects would skip
+// all that it reads from an unmounted directory.
+func (p Point) Witness(ctx context.Context, b bucket.Bucket) error {
+	_, err := b.Get(ctx, p.path(), 0, 1)
+	switch {
+	case errors.Is(err, bucket.ErrArchived):
+		return nil
+	case errors.Is(err, fs.ErrNotExist):
+		return fmt.Errorf("the destination no longer has point %d: it has just expired, or the directory isn't mounted", p.Ticket)
+	}
+	return err
+}
+
 func get(ctx context.Context, b bucket.Bucket, name string, offset, length int64) ([]byte, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/backups/archive"
+	"github.com/hupe1980/rivven-cluster/internal/backups/bucket"
 	"github.com/hupe1980/rivven-cluster/internal/backups/logcopy"
 	"github.com/hupe1980/rivven-cluster/internal/backups/points"
 )
@@ -27,6 +28,8 @@ const (
 type archiveCheck struct {
 	*task
 	state *archive.State
+	// marked takes all requests. A listing of an unmounted directory would show losses, and neither claims nor heirs.
+	marked bucket.Bucket
 	// owners has the clusters whose archives are at this destination, and deletable those in whose folders it may delete.
 	owners, deletable []string
 	// oldest has the manifests that bound what all kept points need. It is empty if that is unknown.
@@ -89,6 +92,7 @@ func (k *archiveCheck) begin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	k.marked = k.markedBy(k.state)
 	return archive.CheckMarker(ctx, k.retrying(), k.state.Owner, k.state.Marker)
 }
 
@@ -101,7 +105,7 @@ func (k *archiveCheck) verifyCopy(ctx context.Context) error {
 	}
 	logs, owners := k.c.archives.Logs(), append(slices.Clone(k.state.Adopted), k.state.Owner)
 	err := cmp.Or(k.c.each(ctx, len(logs), archivesAtOnce, func(i int) error {
-		survey, err := k.readerOf(logs[i]).Survey(ctx, 0, owners)
+		survey, err := k.readerOf(k.marked, logs[i]).Survey(ctx, 0, owners)
 		if err != nil {
 			return err
 		}
@@ -128,7 +132,7 @@ func (k *archiveCheck) verifyCopy(ctx context.Context) error {
 // findOwners decides in which folders the check lists and deletes.
 func (k *archiveCheck) findOwners(ctx context.Context) error {
 	own := k.state.Owner
-	_, claimedBy, err := archive.Markers(ctx, k.retrying(), own)
+	_, claimedBy, err := archive.Markers(ctx, k.marked, own)
 	if err != nil {
 		return err
 	}
@@ -145,24 +149,24 @@ func (k *archiveCheck) findOwners(ctx context.Context) error {
 }
 
 func (k *archiveCheck) lookAtAncestor(ctx context.Context, owner string) error {
-	isHere, _, err := archive.Markers(ctx, k.retrying(), owner)
+	isHere, _, err := archive.Markers(ctx, k.marked, owner)
 	if err != nil || !isHere {
 		return err
 	}
 	k.owners = append(k.owners, owner)
 	if !slices.Contains(k.state.Adopted, owner) {
-		runs, err := archive.WritesPoints(ctx, k.retrying(), owner, k.c.env.Now(), k.Every)
+		runs, err := archive.WritesPoints(ctx, k.marked, owner, k.c.env.Now(), k.Every)
 		if !runs {
 			k.result.Abandoned = append(k.result.Abandoned, owner)
 		}
 		return err
 	}
-	heirs, err := archive.Heirs(ctx, k.retrying(), owner)
+	heirs, err := archive.Heirs(ctx, k.marked, owner)
 	isSpared := false
 	for i := 0; i < len(heirs) && err == nil; i++ {
 		var kept []points.Point
 		if heirs[i] != k.state.Owner {
-			kept, err = points.Manifests(ctx, k.retrying(), heirs[i], 0)
+			kept, err = points.Manifests(ctx, k.marked, heirs[i], 0)
 		}
 		isSpared = isSpared || len(kept) > 0
 		if len(kept) > 0 && !slices.Contains(k.result.SparedFor, heirs[i]) {
@@ -180,13 +184,13 @@ func (k *archiveCheck) lookAtAncestor(ctx context.Context, owner string) error {
 func (k *archiveCheck) readOldest(ctx context.Context) error {
 	k.oldest = nil
 	newest := k.note.newest()
-	kept, err := points.Kept(ctx, k.retrying(), k.note.Series, newest)
+	kept, err := points.Kept(ctx, k.marked, k.note.Series, newest)
 	if err != nil || kept[0].Previous >= max(newest.Oldest, 1) { // an earlier one is lost or elsewhere, and may come back
 		return err
 	}
 	bounds := kept[:1:1]
 	if outlived := newest.Outlived(); outlived != 0 {
-		found, err := points.Manifests(ctx, k.retrying(), k.note.Series, outlived)
+		found, err := points.Manifests(ctx, k.marked, k.note.Series, outlived)
 		if err != nil || len(found) == 0 || found[0].Ticket != outlived {
 			return err
 		}
@@ -194,7 +198,7 @@ func (k *archiveCheck) readOldest(ctx context.Context) error {
 	}
 	var oldest []keptPoint
 	for _, p := range bounds {
-		r, err := points.Open(ctx, k.retrying(), p)
+		r, err := points.Open(ctx, k.marked, p)
 		if cannotContinue(err) { // it may just have expired
 			return nil
 		}
@@ -274,7 +278,7 @@ func (k *archiveCheck) addStrays(paths []string) {
 }
 
 func (k *archiveCheck) checkLog(ctx context.Context, l archive.Log, logs int) (logResult, error) {
-	r := k.readerOf(l)
+	r := k.readerOf(k.marked, l)
 	survey, err := r.Survey(ctx, 0, k.owners)
 	if err != nil {
 		return logResult{}, err
@@ -299,7 +303,7 @@ func (k *archiveCheck) checkLog(ctx context.Context, l archive.Log, logs int) (l
 func (k *archiveCheck) readSome(
 	ctx context.Context, l archive.Log, losses []*archive.LossError, logs int,
 ) ([]*archive.LossError, error) {
-	r := k.readerOf(l)
+	r := k.readerOf(k.marked, l)
 	verify := func(from, to uint64, extents int) (isIntact bool, _ error) {
 		err := r.Verify(ctx, from, to, extents)
 		if loss, isLost := errors.AsType[*archive.LossError](err); isLost {
@@ -364,7 +368,7 @@ func (k *archiveCheck) deleteUnlisted(ctx context.Context, l archive.Log, survey
 			return nil, err
 		}
 	}
-	return strays, k.retrying().Delete(ctx, doomed)
+	return strays, k.marked.Delete(ctx, doomed)
 }
 
 // purge deletes the objects of a deleted topic, and then its index. It lists them first: once the index is gone, the topic
@@ -380,7 +384,7 @@ func (k *archiveCheck) purge(ctx context.Context, l archive.Log) error {
 	}
 	revision, err := k.c.archives.Purge(ctx, l)
 	if err == nil && len(doomed) > 0 {
-		err = k.retrying().Delete(ctx, doomed)
+		err = k.marked.Delete(ctx, doomed)
 	}
 	if err != nil {
 		return err
@@ -389,7 +393,7 @@ func (k *archiveCheck) purge(ctx context.Context, l archive.Log) error {
 }
 
 func (k *archiveCheck) objectsIn(ctx context.Context, folder string) (paths []string, _ error) {
-	listed, err := k.retrying().List(ctx, folder, "")
+	listed, err := k.marked.List(ctx, folder, "")
 	for _, o := range listed {
 		paths = append(paths, folder+o.Name)
 	}
@@ -399,7 +403,7 @@ func (k *archiveCheck) objectsIn(ctx context.Context, folder string) (paths []st
 // findStrayFolders counts the objects of logs that have no index, such as those of a topic that a restore has forgotten.
 func (k *archiveCheck) findStrayFolders(ctx context.Context) error {
 	for _, owner := range k.deletable {
-		topics, err := archive.Subfolders(ctx, k.retrying(), archive.Folder+owner+"/")
+		topics, err := archive.Subfolders(ctx, k.marked, archive.Folder+owner+"/")
 		for i := 0; i < len(topics) && err == nil; i++ {
 			err = k.findStraysOf(ctx, owner, topics[i])
 		}
@@ -412,7 +416,7 @@ func (k *archiveCheck) findStrayFolders(ctx context.Context) error {
 
 func (k *archiveCheck) findStraysOf(ctx context.Context, owner, topicID string) error {
 	folder := archive.Folder + owner + "/" + topicID + "/"
-	partitions, err := archive.Subfolders(ctx, k.retrying(), folder)
+	partitions, err := archive.Subfolders(ctx, k.marked, folder)
 	for i := 0; i < len(partitions) && err == nil; i++ {
 		number, bad := strconv.ParseUint(partitions[i], 10, 32)
 		if bad == nil && k.c.archives.IndexAt(archive.IndexKey(topicID, uint32(number))) != nil {

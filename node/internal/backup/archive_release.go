@@ -35,7 +35,7 @@ func (s *Schedule) Destination(system *actor.ActorSystem) archive.Destination {
 	}
 	d := archive.Destination{Bucket: s.Bucket, Sections: s.Bucket, To: s.settings().To, Every: s.Every}
 	if dir, ok := s.Bucket.(bucket.Directory); ok {
-		d.Sections = sharedDisk{dir, system, marginsBesideLogs}
+		d.Sections = sharedDisk{dir, dir, system, marginsBesideLogs}
 	}
 	return d
 }
@@ -119,11 +119,8 @@ func (t *task) needsMarker(state *archive.State) bool {
 // read, as when a lifecycle rule has frozen it.
 func (t *task) requireMarker(ctx context.Context) error {
 	state := t.c.archives.State()
-	if state.Owner != t.note.Series || state.To != t.settings().To || !t.needsMarker(state) {
-		return nil
-	}
-	missing := archive.CheckMarker(ctx, t.retrying(), state.Owner, state.Marker)
-	if !errors.Is(missing, archive.ErrNoMarker) {
+	missing := t.missMarker(ctx, t.retrying(), state)
+	if missing == nil {
 		return nil
 	}
 	err := t.updateState(ctx, func(s *archive.State) {
@@ -132,6 +129,27 @@ func (t *task) requireMarker(ctx context.Context) error {
 		}
 	})
 	return cmp.Or(err, missing)
+}
+
+// missMarker returns nil or [archive.ErrNoMarker], by the rules of requireMarker.
+func (t *task) missMarker(ctx context.Context, b bucket.Bucket, state *archive.State) error {
+	if state.Owner != t.note.Series || state.To != t.settings().To || !t.needsMarker(state) {
+		return nil
+	}
+	if err := archive.CheckMarker(ctx, b, state.Owner, state.Marker); errors.Is(err, archive.ErrNoMarker) {
+		return err
+	}
+	return nil
+}
+
+// ofPoints returns the bucket from which to read restore points. A directory may be unmounted after requireMarker.
+func (t *task) ofPoints() bucket.Bucket {
+	if t.c.archives.State().Marker == 0 {
+		return t.Bucket
+	}
+	return bucket.Witnessed(t.Bucket, func(ctx context.Context, b bucket.Bucket) error {
+		return t.missMarker(ctx, b, t.c.archives.State())
+	})
 }
 
 // findMarker pauses the archive unless this destination is the one that has its sections. While there are none, any will do.
@@ -237,7 +255,7 @@ func (a *attempt) keepKeys(ctx context.Context) error {
 	}
 	saved := fmt.Sprint(len(ring), " ", recipients)
 	if state.SavedKeys != saved {
-		if err := archive.SaveKeys(ctx, a.Bucket, state.Owner, ring, a.Recipients, recipients, a.c.newID()); err != nil {
+		if err := archive.SaveKeys(ctx, a.markedBy(state), state.Owner, ring, a.Recipients, recipients, a.c.newID()); err != nil {
 			return fmt.Errorf("save the archive's keys: %w", err)
 		}
 	}
@@ -276,7 +294,7 @@ func (a *attempt) release(ctx context.Context) error {
 	}
 	return cmp.Or(a.c.each(ctx, len(logs), archivesAtOnce, func(i int) error {
 		l := logs[i]
-		survey, err := a.readerOf(l).Survey(ctx, l.Released, []string{state.Owner})
+		survey, err := a.readerOf(a.markedBy(state), l).Survey(ctx, l.Released, []string{state.Owner})
 		if err != nil {
 			return fmt.Errorf("list the archive of %v: %w", l.Key, err)
 		}
@@ -298,19 +316,20 @@ func (a *attempt) checkWitnesses(ctx context.Context, state *archive.State) erro
 	})
 }
 
-func (t *task) readerOf(l archive.Log) *archive.Reader {
-	return &archive.Reader{Bucket: t.retrying(), Log: l.Key, Index: l.Index, Keys: t.c.archives.Keys}
+// markedBy is retrying for the objects of archives.
+func (t *task) markedBy(state *archive.State) bucket.Bucket {
+	return retryingBucket{archive.Marked(t.Bucket, state.Owner, state.Marker), t.c}
 }
 
-// noteLosses first makes sure that the destination is still the archive's, which a volume may have ceased to be.
+func (t *task) readerOf(marked bucket.Bucket, l archive.Log) *archive.Reader {
+	return &archive.Reader{Bucket: marked, Log: l.Key, Index: l.Index, Keys: t.c.archives.Keys}
+}
+
 func (t *task) noteLosses(ctx context.Context, l archive.Log, losses []*archive.LossError) error {
-	if len(losses) == 0 {
-		return nil
+	for _, loss := range losses {
+		if err := t.c.archives.NoteLoss(ctx, l, loss); err != nil {
+			return err
+		}
 	}
-	state := t.c.archives.State()
-	err := archive.CheckMarker(ctx, t.retrying(), state.Owner, state.Marker)
-	for i := 0; i < len(losses) && err == nil; i++ {
-		err = t.c.archives.NoteLoss(ctx, l, losses[i])
-	}
-	return err
+	return nil
 }

@@ -142,7 +142,7 @@ func (a *attempt) findPrevious(ctx context.Context) error {
 		return err
 	}
 	noted := a.note.newest()
-	found, err := points.Manifests(ctx, a.Bucket, a.note.Series, noted.Ticket)
+	found, err := points.Manifests(ctx, a.ofPoints(), a.note.Series, noted.Ticket)
 	if err != nil {
 		return err
 	}
@@ -184,7 +184,7 @@ func (a *attempt) continueFrom(ctx context.Context, last points.Point) error {
 	a.previous = last.Name
 	a.manifestBytes = last.Size
 	a.complete = last.Complete
-	before, err := points.Open(ctx, a.Bucket, last)
+	before, err := points.Open(ctx, a.ofPoints(), last)
 	if err == nil && !hasShortLogs(before.Logs) {
 		a.complete = last.Ticket
 	}
@@ -332,7 +332,12 @@ func (a *attempt) commit(ctx context.Context, name points.Name, cut *view) error
 
 // sweep tries once, so that a bucket that refuses deletes still gets its points.
 func (a *attempt) sweep(ctx context.Context, name points.Name, m *points.Manifest) {
-	doubtful, err := points.Sweep(ctx, a.Bucket, points.Point{Series: a.note.Series, Name: name}, m)
+	var doubtful points.Spans
+	// If only the listing of the manifests met an unmounted directory, no older point would seem to need its objects.
+	err := bucket.Pin(a.Bucket, func(pinned bucket.Bucket) (err error) {
+		doubtful, err = points.Sweep(ctx, pinned, points.Point{Series: a.note.Series, Name: name}, m)
+		return err
+	})
 	if ctx.Err() != nil {
 		return
 	}

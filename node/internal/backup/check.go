@@ -48,7 +48,7 @@ type findings struct {
 }
 
 func (k *check) run(ctx context.Context) {
-	k.checker.Bucket = patientBucket{k.Bucket, k}
+	k.checker.Bucket = patientBucket{k.ofPoints(), k}
 	var kept []points.Point
 	for _, step := range []func() error{
 		func() error { return k.claim(ctx) },
@@ -104,7 +104,7 @@ func (k *check) list(ctx context.Context) ([]points.Point, error) {
 		return nil, err
 	}
 	newest := k.note.newest()
-	kept, err := points.Kept(ctx, k.Bucket, k.note.Series, newest)
+	kept, err := points.Kept(ctx, k.ofPoints(), k.note.Series, newest)
 	if gaps := points.Gaps(kept).Since(k.note.Losses.Since); len(gaps) > 0 {
 		k.found = findings{broken: gaps, reason: manifestsGone}
 	}
@@ -160,14 +160,14 @@ func (k *check) openNewest(ctx context.Context) (*points.Reader, error) {
 	if err := k.do(ctx, func() error { newest = k.scheduler.newest; return nil }); err != nil {
 		return nil, err
 	}
-	found, err := points.Manifests(ctx, k.Bucket, k.note.Series, newest.Ticket)
+	found, err := points.Manifests(ctx, k.ofPoints(), k.note.Series, newest.Ticket)
 	if err != nil {
 		return nil, err
 	}
 	if len(found) == 0 {
 		return nil, points.ErrMissing
 	}
-	return points.Open(ctx, k.Bucket, found[0])
+	return points.Open(ctx, k.ofPoints(), found[0])
 }
 
 // findHeirs finds out whether the points that were written since a point share what it has lost.

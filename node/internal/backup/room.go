@@ -48,13 +48,14 @@ func (ownDiskError) Unwrap() error { return syscall.ENOSPC }
 
 // sharedDisk is a directory that may lie on a disk of the node's logs.
 type sharedDisk struct {
-	bucket.Directory
+	bucket.Bucket
+	dir     bucket.Directory
 	system  *actor.ActorSystem
 	margins int64
 }
 
 func (d sharedDisk) Put(ctx context.Context, name string, data []byte) error {
-	destination, isKnown := filesystem.VolumeOf(string(d.Directory))
+	destination, isKnown := filesystem.VolumeOf(string(d.dir))
 	for _, disk := range room.Of(d.system) {
 		state := disk.State()
 		own, _ := filesystem.VolumeOf(state.Dir)
@@ -62,7 +63,12 @@ func (d sharedDisk) Put(ctx context.Context, name string, data []byte) error {
 			return ownDiskError{}
 		}
 	}
-	return d.Directory.Put(ctx, name, data)
+	return d.Bucket.Put(ctx, name, data)
+}
+
+// Pin implements [bucket.Volume].
+func (d sharedDisk) Pin(use func(bucket.Bucket) error) error {
+	return d.dir.Pin(func(pinned bucket.Bucket) error { return use(sharedDisk{pinned, d.dir, d.system, d.margins}) })
 }
 
 // leavesRoom reports whether appends would still have some margins of room on a disk with so many free bytes.
@@ -74,7 +80,7 @@ func leavesRoom(disk room.State, free, margins int64) bool {
 // destination returns the bucket, whose writes leave so many margins if it shares a disk with logs.
 func (a *attempt) destination(margins int64) bucket.Bucket {
 	if dir, ok := a.Bucket.(bucket.Directory); ok {
-		return sharedDisk{dir, a.system, margins}
+		return sharedDisk{dir, dir, a.system, margins}
 	}
 	return a.Bucket
 }

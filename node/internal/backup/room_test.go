@@ -29,7 +29,7 @@ func TestOnlyADestinationBesideLogsLeavesThemRoom(t *testing.T) {
 	if _, isKnown := filesystem.VolumeOf(dir); !isKnown {
 		t.Skip("this system doesn't tell the free room")
 	}
-	destination := sharedDisk{bucket.Directory(dir), system, moreThanAnyDisk}
+	destination := sharedDisk{bucket.Directory(dir), bucket.Directory(dir), system, moreThanAnyDisk}
 	room.Install(system, dir)
 	if err := destination.Put(t.Context(), "first", []byte("tea")); err != nil {
 		t.Errorf("without logs: %v", err)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/internal/backups/archive"
+	"github.com/hupe1980/rivven-cluster/internal/backups/bucket"
 	"github.com/hupe1980/rivven-cluster/internal/backups/logcopy"
 	"github.com/hupe1980/rivven-cluster/internal/backups/points"
 	"github.com/hupe1980/rivven-cluster/node"
@@ -48,8 +49,10 @@ type tieredBuckets struct {
 	gets, mostGets int
 	// held has the nodes whose uploads of sections are stored, but get no answer yet.
 	held map[int]bool
-	// beforeRequest is called with the path of each listing and each write, unless it is nil.
-	beforeRequest func(path string)
+	// beforeRequest is called with the path of each listing and each write, and beforeGet with that of each read, unless it is nil.
+	beforeRequest, beforeGet func(path string)
+	// isUnmountedFor, unless it is nil, picks the requests that meet an empty directory. A pin asks with "".
+	isUnmountedFor func(path string) bool
 
 	// points has each manifest by its path, and archivedInPoints the highest end of an index in any, by topic id.
 	points           map[string]*tieredPoint
@@ -90,19 +93,39 @@ type tieredBucket struct {
 	node   int
 	system *actor.ActorSystem
 	to     string
+	// pinned is nil unless all requests go to that store.
+	pinned memory.Bucket
+}
+
+func (b *tieredBucket) storeFor(path string) memory.Bucket {
+	switch a := b.of; {
+	case b.pinned != nil:
+		return b.pinned
+	case a.isUnmountedFor != nil && a.isUnmountedFor(path):
+		return memory.Bucket{}
+	default:
+		return a.stores[b.to]
+	}
+}
+
+// Pin makes the destination behave like a mounted directory.
+func (b *tieredBucket) Pin(use func(bucket.Bucket) error) error {
+	pinned := *b
+	pinned.pinned = b.storeFor("")
+	return use(&pinned)
 }
 
 var errBucketFails = errors.New("the bucket fails")
 
 // request waits, and then calls do with the store, unless the request is lost on its way there.
-func (b *tieredBucket) request(ctx context.Context, do func(memory.Bucket)) error {
+func (b *tieredBucket) request(ctx context.Context, path string, do func(memory.Bucket)) error {
 	a := b.of
 	if err := live.Sleep(ctx, b.system, time.Microsecond+time.Duration(a.rand.ExpFloat64()*float64(a.delay))); err != nil {
 		return err
 	}
 	fails := a.rand.Float64() < a.failures
 	if !fails || a.failures < 1 && a.rand.IntN(2) == 0 {
-		do(a.stores[b.to])
+		do(b.storeFor(path))
 	}
 	if fails {
 		return errBucketFails
@@ -111,12 +134,15 @@ func (b *tieredBucket) request(ctx context.Context, do func(memory.Bucket)) erro
 }
 
 func (b *tieredBucket) Get(ctx context.Context, name string, offset, length int64) (data []byte, missing error) {
+	if b.of.beforeGet != nil {
+		b.of.beforeGet(name)
+	}
 	if a := b.of; isOfLog(name) {
 		a.gets++
 		a.mostGets = max(a.mostGets, a.gets)
 		defer func() { a.gets-- }()
 	}
-	if err := b.request(ctx, func(s memory.Bucket) { data, missing = s.Get(ctx, name, offset, length) }); err != nil {
+	if err := b.request(ctx, name, func(s memory.Bucket) { data, missing = s.Get(ctx, name, offset, length) }); err != nil {
 		return nil, err
 	}
 	return data, missing
@@ -126,7 +152,7 @@ func (b *tieredBucket) List(ctx context.Context, folder, after string) (listed [
 	if b.of.beforeRequest != nil {
 		b.of.beforeRequest(folder)
 	}
-	if err := b.request(ctx, func(s memory.Bucket) { listed = listQuickly(s, folder, after) }); err != nil {
+	if err := b.request(ctx, folder, func(s memory.Bucket) { listed = listQuickly(s, folder, after) }); err != nil {
 		return nil, err
 	}
 	return listed, nil
@@ -167,7 +193,7 @@ func (b *tieredBucket) Put(ctx context.Context, name string, data []byte) error 
 		isMarked, _, _ := archive.Markers(ctx, a.stores[b.to], ownerOf(name))
 		a.Require(archiveMarked, isMarked || a.Now()-a.swappedAt < 5*time.Second, "node %d writes %s to %s", b.node, name, b.to)
 	}
-	err := b.request(ctx, func(s memory.Bucket) {
+	err := b.request(ctx, name, func(s memory.Bucket) {
 		if strings.HasPrefix(name, archive.Folder) {
 			a.Require(archiveOwns, b.owns(name) || strings.Contains(name, "/claimed-by-"), "node %d writes %s", b.node, name)
 			isSame := a.attic[name] == nil || bytes.Equal(a.attic[name], data)
@@ -188,7 +214,7 @@ func (b *tieredBucket) Put(ctx context.Context, name string, data []byte) error 
 
 func (b *tieredBucket) Delete(ctx context.Context, names []string) error {
 	a := b.of
-	return b.request(ctx, func(s memory.Bucket) {
+	return b.request(ctx, names[0], func(s memory.Bucket) {
 		var needed map[string]bool
 		for _, name := range names {
 			if isOfLog(name) && s[name] != nil {

@@ -117,13 +117,13 @@ func TestArchiveRemountIsNoLoss(t *testing.T) {
 		a.isLoaded = false
 		a.RunFor(2 * time.Second)
 		a.stores[a.home], a.swappedAt = memory.Bucket{}, a.Now()
-		a.beforeRequest = func(folder string) {
-			if strings.HasSuffix(folder, "/markers/") {
-				a.stores[a.home], a.beforeRequest = mounted, nil
+		a.beforeGet = func(path string) {
+			if strings.Contains(path, "/markers/") {
+				a.stores[a.home], a.beforeGet = mounted, nil
 			}
 		}
 		page, err := topiclog.NewClient(a.anyNode().Running()).Fetch(context.Background(), l.name, 0, topiclog.Cursor{}, 1, 0)
-		a.Require(archiveMarked, a.beforeRequest == nil, "the reader hasn't looked for the marker")
+		a.Require(archiveMarked, a.beforeGet == nil, "the reader hasn't looked for the marker")
 		a.Require(archiveKeeps, err == nil && len(page.Events) > 0, "the reader gets %+v, %v", page, err)
 		a.Require(archiveMarked, a.catalog().State().Loss == "", "%s", a.catalog().State().Loss)
 	})

@@ -185,7 +185,7 @@ func (s *Source) Open(ctx context.Context, program *command.Program, destination
 		return nil, err
 	}
 	s.warnOfLosses(ctx, program, b, all, chosen)
-	r, err := points.Open(ctx, b, chosen)
+	r, err := points.Open(ctx, bucket.Witnessed(b, chosen.Witness), chosen)
 	if err != nil {
 		return nil, err
 	}

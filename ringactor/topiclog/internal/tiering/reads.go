@@ -35,9 +35,23 @@ func (noBucket) List(context.Context, string, string) ([]bucket.Object, error) {
 
 // Reader returns a reader that uses the node's cache.
 func (n *Node) Reader(log logcopy.Key, x *archive.Index) *archive.Reader {
-	r := &archive.Reader{Bucket: cmp.Or[bucket.Bucket](n.destination().Bucket, noBucket{}), Log: log, Index: x, Keys: n.Keys}
+	b := bucket.Witnessed(cmp.Or[bucket.Bucket](n.destination().Bucket, noBucket{}), n.findMarker)
+	r := &archive.Reader{Bucket: b, Log: log, Index: x, Keys: n.Keys}
 	r.Cache = func(ctx context.Context, p archive.Part) (any, error) { return n.ask(ctx, &get{Part: p}) }
 	return r
+}
+
+// findMarker is a [bucket.Witness]. Until its first restore point, a restored cluster has only the markers of its ancestors.
+func (n *Node) findMarker(ctx context.Context, b bucket.Bucket) error {
+	if state := n.State(); state.Marker != 0 {
+		return archive.CheckMarker(ctx, b, state.Owner, state.Marker)
+	}
+	for _, owner := range n.Keys().Owners() {
+		if isHere, _, err := archive.Markers(ctx, b, owner); isHere || err != nil {
+			return err
+		}
+	}
+	return archive.ErrNoMarker
 }
 
 func (n *Node) cache() (*actor.PID, error) {

@@ -81,13 +81,11 @@ func (u *upload) run(ctx context.Context) error {
 	if err := u.fill(ctx); err != nil {
 		return err
 	}
-	top, err := w.Finish(ctx, before.Entries)
-	if err != nil {
-		return err
-	}
 	// If a directory was unmounted meanwhile, the index would list objects that are elsewhere. A page that is lost together
 	// with its last section even hides released sections, because a listing can't find the chain that ends there.
-	if err := archive.CheckMarker(ctx, w.Bucket, w.Owner, u.marker); err != nil {
+	w.Bucket = archive.Marked(w.Bucket, w.Owner, u.marker)
+	top, err := w.Finish(ctx, before.Entries)
+	if err != nil {
 		return err
 	}
 	u.meters.sections.Add(1)
