@@ -7,6 +7,9 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -22,13 +25,14 @@ import (
 //
 // A new sort of state needs a row in stateSorts.
 func TestLifecycle(t *testing.T) { // not parallel: its five nodes and their load need the processors
-	l := &lifecycle{appCluster: newAppCluster(t, 5)}
+	l := &lifecycle{appCluster: newAppCluster(t, 5), destination: t.TempDir()}
 	l.replicas = 1
 	l.flags = []string{"-partitions", "3"} // after the splits and with the machines, twice as many groups as a node copies at once
 	for _, m := range l.members {
 		m.peers = []string{l.members[0].address()}
 		// The metadata has to keep its quorum when two disks are lost.
 		m.environment = []string{"RIVVEN_RAFT_TARGET_VOTERS=5", "APP_CONSUMER=1", "APP_KAFKA_GROUPS=1", "APP_COMPACTED=1", "APP_TRANSACTIONS=1", "APP_QUEUE=1"}
+		m.environment = append(m.environment, "RIVVEN_BACKUP_TO="+l.destination, "RIVVEN_BACKUP_EVERY=5s")
 	}
 	for _, step := range []struct {
 		name string
@@ -52,6 +56,7 @@ func TestLifecycle(t *testing.T) { // not parallel: its five nodes and their loa
 		l.load.served()
 		l.load.follow(false)
 		l.has(l.batches...)
+		l.awaitBackups()
 		l.healthy(l.members[0])
 		more := batch{step.name, metadata.FeatureLevel}
 		l.store(more)
@@ -62,11 +67,15 @@ func TestLifecycle(t *testing.T) { // not parallel: its five nodes and their loa
 	l.noPanics()
 }
 
+var aboutBackups = regexp.MustCompile(`(?m)^(backup|archive)_`)
+
 type lifecycle struct {
 	*appCluster
 	nodes   int // the cluster consists of as many of the first members
 	load    *load
 	batches []batch // all that was stored
+	// destination has the restore points and the archive.
+	destination string
 }
 
 // operate runs a command that asks the first node.
@@ -210,8 +219,9 @@ func (l *lifecycle) endFinding(cause client.Cause, command ...string) {
 // before the others join it. Tracked topics wait for those, and lose nothing.
 func (l *lifecycle) destroyAndRestore() {
 	kept := l.load.progress()
+	old := l.status(l.members[0]).ClusterID
 	l.split(7)
-	l.backUpOnly("consumed") // its surviving copies must win
+	l.backUpOnly("consumed", tieredLogTopic) // their surviving copies must win
 	l.operate("backup", "save", "backup")
 	l.load.expectOutage(kept)
 	for _, m := range l.members {
@@ -221,7 +231,7 @@ func (l *lifecycle) destroyAndRestore() {
 	l.operate("backup", "inspect", "backup")
 	restore := exec.CommandContext(l.t.Context(), l.programs.node, "backup", "restore", "backup", "--config", l.members[0].config)
 	restore.Dir = l.dir
-	restore.Env = append(os.Environ(), "RIVVEN_LOGS_TOPICS=consumed", "RIVVEN_LOGS_DIR=consumed") // the stock program doesn't know the app's folder
+	restore.Env = append(os.Environ(), "RIVVEN_LOGS_TOPICS=consumed*", "RIVVEN_LOGS_DIR=consumed") // the stock program doesn't know the app's folder
 	if out, err := restore.CombinedOutput(); err != nil {
 		l.t.Fatalf("backup restore: %v\n%s", err, out)
 	}
@@ -233,14 +243,31 @@ func (l *lifecycle) destroyAndRestore() {
 	l.lacksAppData = false
 	l.grow(len(l.members))
 	l.discardOpenTransaction(true)
+	l.adoptArchive(old)
+}
+
+// adoptArchive first deletes the old cluster's restore points, because the order is refused for a minute after the last.
+func (l *lifecycle) adoptArchive(old string) {
+	l.must(os.RemoveAll(filepath.Join(l.destination, old)))
+	l.until("the archive is adopted", patience, l.api.AdoptArchive)
+}
+
+// awaitBackups waits for the end of the findings about a restore point or an upload that a step has disturbed.
+func (l *lifecycle) awaitBackups() {
+	l.until("the backups have caught up", patience, func(context.Context) error {
+		if out, _ := l.try(l.members[0], "status"); aboutBackups.Match(out) {
+			return fmt.Errorf("the status is:\n%s", out)
+		}
+		return nil
+	})
 }
 
 // backUpOnly keeps all other tracked topics out of backups. The app stores some of them itself, and has the rest in other folders.
-func (l *lifecycle) backUpOnly(name string) {
+func (l *lifecycle) backUpOnly(names ...string) {
 	for _, topic := range l.status(l.members[0]).Topics {
 		described, err := l.api.Topic(l.t.Context(), topic.Name)
 		l.must(err)
-		if described.Tracked && topic.Name != name {
+		if described.Tracked && !slices.Contains(names, topic.Name) {
 			l.operate("topics", "update", topic.Name, "--set", "log.backup=false")
 		}
 	}

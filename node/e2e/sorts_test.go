@@ -76,6 +76,7 @@ var stateSorts = []stateSort{
 	{name: "compacted", level: 11, items: 1, write: writeCompacted, check: checkCompacted, resize: resizeCompacted},
 	{name: "log-transaction", level: 12, items: 1, write: writeLogTransactions, check: checkLogTransactions, resize: resizeLogTransactions},
 	{name: "queue", level: 14, items: 1, write: writeQueued, check: checkQueued, resize: resizeQueued},
+	{name: "archived", level: 14, items: 1, write: writeArchived, check: checkArchived, resize: resizeArchived},
 }
 
 // batch is a set of items of all sorts that a feature level has.

@@ -8,6 +8,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/hupe1980/rivven-cluster/node/client"
 )
 
 // These are the functions of the row of stateSorts for tracked topics. internal/app/tracked.go has their routes,
@@ -16,6 +18,12 @@ import (
 func writeTracked(ctx context.Context, c *appCluster, i item) error {
 	if err := writeTopic(ctx, c, i); err != nil {
 		return err
+	}
+	if c.hasArchive() { // restore points can't save what the app stores itself
+		change := &client.TopicSettingsChange{Set: map[string]string{"log.backup": "false"}}
+		if err := c.api.UpdateTopic(ctx, i.key, client.UpdateTopic{Settings: change}); err != nil {
+			return err
+		}
 	}
 	return eventually(ctx, func() error { return readFrom("produce")(ctx, c, i) })
 }

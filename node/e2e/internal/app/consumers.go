@@ -13,12 +13,13 @@ import (
 )
 
 // With APP_CONSUMER, the topic "consumed" is a log whose events name counters. A counter is set only after the cursor has
-// passed its event, so the consumer spoils it if the cursor is ever lost.
+// passed its event, so the consumer spoils it if the cursor is ever lost. Topics whose names begin like
+// that are logs in the same folder.
 func init() {
 	if os.Getenv("APP_CONSUMER") == "" {
 		return
 	}
-	kinds = append(kinds, topiclog.Topics("consumed", topiclog.Files("consumed")), consumer.New("doubler", "consumed", doubleCounters))
+	kinds = append(kinds, topiclog.Topics("consumed*", topiclog.Files("consumed")), consumer.New("doubler", "consumed", doubleCounters))
 	routes["double"] = func(ctx context.Context, n *node.Node, r request) (number, error) {
 		at, err := topiclog.NewClient(n).Append(ctx, "consumed", 0, []byte(r.Key))
 		return wrapperspb.Int64(int64(at.Offset)), err
