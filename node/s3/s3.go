@@ -33,6 +33,8 @@ const (
 	maxSilence    = 30 * time.Second
 	attempts      = 3
 	deletesAtOnce = 1000
+	// idleConnections covers the downloads that a node runs at once for readers of archives. The client's default is 16.
+	idleConnections = 64
 )
 
 var errNoCredentials = errors.New("there are no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, " +
@@ -63,6 +65,7 @@ func Open(destination string) (node.Bucket, error) {
 	if err != nil {
 		return nil, err
 	}
+	transport.MaxIdleConnsPerHost = idleConnections
 	s, err := newStore(d, watchedTransport{transport, maxSilence})
 	if err != nil {
 		return nil, err

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -37,6 +38,40 @@ func connect(t *testing.T, dir string, network s3test.Network) node.Bucket {
 		t.Fatal(err)
 	}
 	return b
+}
+
+// Readers of archives fetch ahead in bursts, and each new connection costs round trips and a handshake.
+func TestBurstsOfDownloadsReuseConnections(t *testing.T) {
+	const atOnce, bursts = 48, 3
+	var clients sync.Map
+	var requests, connections atomic.Int64
+	var arrived [bursts]sync.WaitGroup
+	for i := range arrived {
+		arrived[i].Add(atOnce)
+	}
+	b := connect(t, filled(t, "a"), func(w http.ResponseWriter, r *http.Request, answer *httptest.ResponseRecorder) {
+		if _, isKnown := clients.LoadOrStore(r.RemoteAddr, true); !isKnown {
+			connections.Add(1)
+		}
+		burst := &arrived[(requests.Add(1)-1)/atOnce]
+		burst.Done()
+		burst.Wait()
+		s3test.Deliver(w, r, answer)
+	})
+	for range bursts {
+		var downloads sync.WaitGroup
+		for range atOnce {
+			downloads.Go(func() {
+				if _, err := b.Get(t.Context(), "a", 0, 5); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		downloads.Wait()
+	}
+	if got := connections.Load(); got != atOnce {
+		t.Errorf("%d bursts of %d downloads have opened %d connections", bursts, atOnce, got)
+	}
 }
 
 func TestDownloadGoesOnWhereItBrokeOff(t *testing.T) {
