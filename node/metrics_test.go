@@ -30,6 +30,9 @@ func countSeries(t *testing.T, registry *prometheus.Registry) (n int, labels map
 	}
 	labels = map[string]bool{}
 	for _, f := range families {
+		if f.GetName() == "rivven_node_events_total" { // it has a series for each type that happens to have occurred
+			continue
+		}
 		for _, m := range f.GetMetric() {
 			n++
 			if h := m.GetHistogram(); h != nil {
@@ -47,7 +50,7 @@ func countSeries(t *testing.T, registry *prometheus.Registry) (n int, labels map
 func TestSeriesAreBounded(t *testing.T) {
 	await.Medium(t)
 	t.Parallel()
-	const partitions, most = 200, 723
+	const partitions, most = 200, 717
 	carts := ringactor.Durable("cart", func(_ *ringactor.Turn, n *wrapperspb.Int64Value, _ proto.Message) (proto.Message, error) {
 		n.Value++
 		return n, nil
