@@ -40,6 +40,8 @@ type devTable struct {
 
 func newDevTable(width, height int) *devTable {
 	c := &cluster{options: devOptions{nodes: 3, dataDir: "rivven-data"}, admin: map[uint64]string{}}
+	c.nodes = []*devNode{{}}
+	c.nodes[0].config.Admin.TokenFile = "tokens" // so the console's link has no local secret on any system
 	for i := range 9 {
 		c.admin[uint64(i)+1] = fmt.Sprintf("127.0.0.1:%d", 9094+i)
 	}
