@@ -164,13 +164,14 @@ func addValues(ctx context.Context, c *client.Client, all []deadRecord) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	fanout.Wait(len(runs), readsAtOnce, func(i int) error {
-		if ctx.Err() != nil {
-			return nil
+		err := ctx.Err()
+		if err == nil {
+			err = readRun(ctx, c, runs[i])
 		}
-		if err := readRun(ctx, c, runs[i]); err != nil {
-			fail(err)
+		if err != nil {
+			fail(err) // only the first counts
 		}
-		return nil
+		return err
 	})
 	return context.Cause(ctx)
 }
