@@ -88,7 +88,7 @@ func TestRewindInBrowser(t *testing.T) {
 	u.click("dialog [type=submit][aria-disabled]", "Rewind run") // it sends nothing, or checkErrors would see the refusal
 	u.look("rewind-refused", 390, "dark")
 	u.click("dialog label", "Mail (activity, 1 step)")
-	u.shows(".preview", "What would happen", "with a new id", "sheds 1 step")
+	u.shows(".preview", "What would happen", "with a new id", "discards 1 step")
 	u.click(readyToRewind, "Rewind run")
 	u.shows(".notice", "is rewound to step 0, Locate")
 	u.shows(".result", "Lisbon")
