@@ -243,8 +243,10 @@ func largeHaveManyRecords(c *cluster) {
 
 func largeHaveTheMostRecords(c *cluster) {
 	await.Long(c.t) // a million records are too slow for the race detector, which sees the same code with 100,000
-	w, values := c.dial(0), make([]string, kafkabatch.MaxRecords)
+	values := make([]string, kafkabatch.MaxRecords)
 	batch := kafka.Batch(allCodecs[4], values...)
+	w := c.dial(0)
+	w.ask(&kmsg.ApiVersionsRequest{}) // as a client does, which proves that its requests haven't waited through a pause
 	wantCode(c.t, "create", w.createTopic("most", 3, tenMiB), nil)
 	wantCode(c.t, "a batch that is kept", w.produce("most", 0, batch).ErrorCode, nil)
 	c.expectValues(1, "most", values)

@@ -48,16 +48,21 @@ func ReadAnswer(from io.Reader, request kmsg.Request) (kmsg.Response, error) {
 
 // Batch returns a batch with these values, after edit has changed it. edit may be nil.
 func Batch(edit func(*kmsg.RecordBatch), values ...string) []byte {
-	var events []topiclog.Event
-	for _, value := range values {
-		events = append(events, topiclog.Event{Data: []byte(value), ProducedAt: time.UnixMilli(1000)})
+	// The slice must never be copied. A copy of a million events can't be preempted, so the garbage collector stops the whole
+	// process for it. The test's nodes would take that for a pause, and drop the next request (see wire.Pauses).
+	events := make([]topiclog.Event, len(values))
+	for i, value := range values {
+		events[i] = topiclog.Event{Data: []byte(value), ProducedAt: time.UnixMilli(1000)}
 	}
-	return BatchOf(edit, events...)
+	return numberAndSeal(edit, events)
 }
 
 // BatchOf is Batch for events with keys or headers.
 func BatchOf(edit func(*kmsg.RecordBatch), events ...topiclog.Event) []byte {
-	events = slices.Clone(events)
+	return numberAndSeal(edit, slices.Clone(events))
+}
+
+func numberAndSeal(edit func(*kmsg.RecordBatch), events []topiclog.Event) []byte {
 	for i := range events {
 		events[i].Offset = events[0].Offset + uint64(i)
 	}
