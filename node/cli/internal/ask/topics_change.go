@@ -62,6 +62,7 @@ func (a topicCommands) showChanged(ctx context.Context, c *client.Client, name s
 func (a topicCommands) update(o *command.Connection) *cobra.Command {
 	c := &cobra.Command{
 		Use: "update NAME", Short: "Change the replication factor, min in-sync replicas or settings of a topic", Args: cobra.ExactArgs(1),
+		SuggestFor: []string{"alter"},
 		Long: `Change the settings of a topic. After a change of the replication factor, moves
 add or remove replicas. Unless you have set min in-sync replicas, that stays a majority of
 the factor, and rises once enough replicas are in sync. A minimum that you set

@@ -30,16 +30,27 @@ func Group(use, short string, commands ...*cobra.Command) *cobra.Command {
 			if len(args) == 0 {
 				return c.Help()
 			}
-			message := fmt.Sprintf("unknown command %q for %q", args[0], c.CommandPath())
-			if near := c.SuggestionsFor(args[0]); len(near) > 0 {
-				message += fmt.Sprintf("; did you mean %q?", near[0])
-			}
-			return &UsageError{errors.New(message + fmt.Sprintf("\nsee %q", c.CommandPath()+" --help"))}
+			return Usage("%w\nsee %q", unknownCommand(c, args[0]), c.CommandPath()+" --help")
 		},
 	}
+	// In "topics alter --partitions 3", the mistake is the command and not its flag.
+	c.SetFlagErrorFunc(func(failed *cobra.Command, err error) error {
+		if failed == c && c.Flags().NArg() > 0 {
+			return unknownCommand(c, c.Flags().Arg(0))
+		}
+		return err
+	})
 	c.SuggestionsMinimumDistance = 2
 	c.AddCommand(commands...)
 	return c
+}
+
+func unknownCommand(group *cobra.Command, name string) error {
+	message := fmt.Sprintf("unknown command %q for %q", name, group.CommandPath())
+	if near := group.SuggestionsFor(name); len(near) > 0 {
+		message += fmt.Sprintf("; did you mean %q?", near[0])
+	}
+	return errors.New(message)
 }
 
 // Must panics if a command is declared wrongly.
