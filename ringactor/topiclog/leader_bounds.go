@@ -47,10 +47,10 @@ func (b LeaderBounds) Offsets() (start, end uint64, ok bool) {
 
 // Cursors is like Offsets, but returns the cursors of [Client.Bounds].
 func (b LeaderBounds) Cursors() (start, end Cursor, ok bool) {
-	start.Offset, end.Offset, ok = b.Offsets()
-	start.TopicID, start.Epoch = b.question.Key.TopicID, b.bounds.GetStart().GetEpoch()
-	end.TopicID, end.Epoch = b.question.Key.TopicID, b.bounds.GetEnd().GetEpoch()
-	return start, end, ok
+	if _, _, ok := b.Offsets(); !ok {
+		return Cursor{}, Cursor{}, false
+	}
+	return cursorIn(b.question.Key, b.bounds.Start), cursorIn(b.question.Key, b.bounds.End), true
 }
 
 // Covers reports whether the leader has said that it stores a committed event at an offset.
