@@ -378,17 +378,7 @@ func (a *tieredWorld) move() {
 	if !a.hasOwnSections(l) {
 		return
 	}
-	a.stores[to] = memory.Bucket{}
-	for _, n := range a.Nodes() {
-		settings := a.settings[n.ID()]
-		settings.To = to
-		a.settings[n.ID()] = settings
-		n.Crash(testkit.KeepPageCache)
-		n.Restart()
-		a.RunFor(3 * time.Second)
-	}
-	a.home = to
-	a.awaitPause()
+	a.switchTo(to)
 	var last string
 	if sections := a.sectionsOfStore(l, from); len(sections) > 0 {
 		last = sections[0]
@@ -405,6 +395,21 @@ func (a *tieredWorld) move() {
 		a.stores[to][last] = a.stores[from][last]
 	}
 	a.awaitMarker()
+}
+
+// switchTo gives all nodes another destination, which is empty.
+func (a *tieredWorld) switchTo(to string) {
+	a.stores[to] = memory.Bucket{}
+	for _, n := range a.Nodes() {
+		settings := a.settings[n.ID()]
+		settings.To = to
+		a.settings[n.ID()] = settings
+		n.Crash(testkit.KeepPageCache)
+		n.Restart()
+		a.RunFor(3 * time.Second)
+	}
+	a.home = to
+	a.awaitPause()
 }
 
 // sectionsOfStore returns the paths of the cluster's own sections of a log that are released, and that a store has.

@@ -2,6 +2,7 @@ package worlds_test
 
 import (
 	"context"
+	"maps"
 	"strings"
 	"testing"
 	"time"
@@ -98,19 +99,37 @@ func (a *tieredWorld) flapForPoints() {
 }
 
 // A search stops before lost events, and would give its caller a cursor that is too early.
-func TestSearchWaitsForAnUnmountedArchive(t *testing.T) {
-	runWithRarePoints(t, func(a *tieredWorld) {
-		a.isLoaded = false
-		l, mounted := a.logs[keptTopic], a.stores[a.home]
-		events := a.auditLog(l)
-		a.RunFor(time.Minute) // the caches forget
-		target := events[len(events)/2]
-		a.stores[a.home], a.swappedAt = memory.Bucket{}, a.Now()
-		a.After(2*time.Second, func() { a.stores[a.home] = mounted })
-		logs := topiclog.NewClient(a.anyNode().Running())
-		got, err := logs.Seek(context.Background(), l.name, 0, target.Time)
-		a.RunFor(3 * time.Second)
-		want, _ := logs.Seek(context.Background(), l.name, 0, target.Time)
-		a.Require(archiveFinds, err == nil && got == want, "the search finds %v, %v, want %v", got, err, want)
-	})
+func TestSearchWaitsForAHiddenArchive(t *testing.T) {
+	// Each case hides the sections. They are back two seconds later.
+	for name, hide := range map[string]func(*tieredWorld){
+		"unmounted": func(a *tieredWorld) { a.stores[a.home], a.swappedAt = memory.Bucket{}, a.Now() },
+		"half copied": func(a *tieredWorld) {
+			old := a.stores[a.home]
+			a.switchTo(secondDestination)
+			for path, data := range old {
+				if strings.HasPrefix(path, archive.Folder) && !isOfLog(path) {
+					a.stores[a.home][path] = data
+				}
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runWithRarePoints(t, func(a *tieredWorld) { a.searchWhileHidden(hide) })
+		})
+	}
+}
+
+func (a *tieredWorld) searchWhileHidden(hide func(*tieredWorld)) {
+	a.isLoaded = false
+	l, whole := a.logs[keptTopic], a.stores[a.home]
+	events := a.auditLog(l)
+	a.RunFor(time.Minute) // the caches forget
+	target := events[len(events)/2]
+	hide(a)
+	a.After(2*time.Second, func() { maps.Copy(a.stores[a.home], whole) })
+	logs := topiclog.NewClient(a.anyNode().Running())
+	got, err := logs.Seek(context.Background(), l.name, 0, target.Time)
+	a.RunFor(3 * time.Second)
+	want, _ := logs.Seek(context.Background(), l.name, 0, target.Time)
+	a.Require(archiveFinds, err == nil && got == want, "the search finds %v, %v, want %v", got, err, want)
 }

@@ -20,7 +20,10 @@ const askTimeout = 10 * time.Second
 // ErrPending is for a reader that doesn't wait. What it needs is being downloaded.
 var ErrPending = errors.New("the events are being downloaded")
 
-var errNoDestination = errors.New("this node has no backup.to")
+var (
+	errNoDestination = errors.New("this node has no backup.to")
+	errElsewhere     = errors.New("this node has another backup.to than the archive")
+)
 
 // noBucket is the destination of a node that has none. Readers only get and list.
 type noBucket struct{ bucket.Bucket }
@@ -44,6 +47,9 @@ func (n *Node) Reader(log logcopy.Key, x *archive.Index) *archive.Reader {
 // findMarker is a [bucket.Witness]. Until its first restore point, a restored cluster has only the markers of its ancestors.
 func (n *Node) findMarker(ctx context.Context, b bucket.Bucket) error {
 	if state := n.State(); state.Marker != 0 {
+		if state.To != n.destination().To { // a copy can have the marker before it has the sections
+			return errElsewhere
+		}
 		return archive.CheckMarker(ctx, b, state.Owner, state.Marker)
 	}
 	for _, owner := range n.Keys().Owners() {
@@ -126,7 +132,7 @@ func (n *Node) confirm(ctx context.Context, r archive.Reader, offset uint64, los
 func (n *Node) checkDestination(ctx context.Context, r *archive.Reader, loss *archive.LossError) error {
 	state := n.State()
 	if state.Marker != 0 && (state.To != n.destination().To || state.Pause != "") {
-		return errors.New(cmp.Or(state.Pause, "this node has another backup.to than the archive"))
+		return errors.New(cmp.Or(state.Pause, errElsewhere.Error()))
 	}
 	owners := []string{loss.Owner}
 	if loss.Owner == "" {
