@@ -246,6 +246,22 @@ func TestAProxyCannotSayThatACommandHadNoEffect(t *testing.T) {
 	}
 }
 
+func TestAnErrorSaysWhatToCheck(t *testing.T) {
+	t.Setenv("RIVVEN_TOKEN", "")
+	for want, handler := range map[string]http.HandlerFunc{
+		"this is not its admin port": func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
+		"no token was sent": func(w http.ResponseWriter, _ *http.Request) {
+			reply(w, 401, client.Error{Code: client.CodeUnauthorized, Message: "the bearer token is missing or wrong"})
+		},
+	} {
+		server := httptest.NewServer(handler)
+		if _, stderr, _ := run(t, "topics", "list", "--server", server.URL); !strings.Contains(stderr, want) {
+			t.Errorf("got %q, want %q in it", stderr, want)
+		}
+		server.Close()
+	}
+}
+
 func TestNobodyListens(t *testing.T) {
 	_, stderr, exit := run(t, "status", "--server", "127.0.0.1:1")
 	if exit != cli.ExitUnavailable || !strings.Contains(stderr, "127.0.0.1:1") || !strings.Contains(stderr, "name another one with --server") {

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os"
@@ -142,21 +143,33 @@ func (o *Connection) Asking(run func(ctx context.Context, c *client.Client, args
 		}
 		defer c.Close()
 		err = run(cmd.Context(), c, args)
-		if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
-			return fmt.Errorf("%w\nname the certificate of the cluster's CA with --ca or %s", err, caVariable)
-		}
-		if _, ok := errors.AsType[x509.HostnameError](err); ok {
-			return fmt.Errorf("%w\nask the node by a name in its certificate, or make one for this address with \"rivven-node tls cert create --renew --host ADDRESS\"", err)
-		}
-		dial, _ := errors.AsType[*net.OpError](err)
-		if errors.Is(err, client.CodeUnreachable) && errors.Is(err, context.DeadlineExceeded) && (dial == nil || dial.Op != "dial") {
-			return fmt.Errorf("%w\nthe node may be waiting for others: see \"rivven-node status\", or raise --timeout", err)
-		}
-		if errors.Is(err, client.CodeUnreachable) {
-			return fmt.Errorf("%w\nstart the node, or name another one with --server or %s", err, serverVariable)
+		if step := o.nextStep(err); step != "" {
+			return fmt.Errorf("%w\n%s", err, step)
 		}
 		return err
 	}
+}
+
+// nextStep says what to do if a node couldn't be reached or has refused the connection. It returns "" for other errors.
+func (o *Connection) nextStep(err error) string {
+	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
+		return "name the certificate of the cluster's CA with --ca or " + caVariable
+	}
+	if _, ok := errors.AsType[x509.HostnameError](err); ok {
+		return `ask the node by a name in its certificate, or make one for this address with "rivven-node tls cert create --renew --host ADDRESS"`
+	}
+	dial, _ := errors.AsType[*net.OpError](err)
+	switch {
+	case errors.Is(err, client.CodeUnauthorized) && o.tokenFile == "" && os.Getenv(tokenVariable) == "":
+		return "no token was sent: give one in " + tokenVariable + " or with --token-file"
+	case !errors.Is(err, client.CodeUnreachable):
+		return ""
+	case errors.Is(err, context.DeadlineExceeded) && (dial == nil || dial.Op != "dial"):
+		return `the node may be waiting for others: see "rivven-node status", or raise --timeout`
+	case errors.Is(err, io.EOF):
+		return "the node has just stopped, or this is not its admin port: check --server or " + serverVariable
+	}
+	return "start the node, or name another one with --server or " + serverVariable
 }
 
 // CompleteTopics offers the names of topics to the shell.
