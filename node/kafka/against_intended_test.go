@@ -253,6 +253,10 @@ var intended = []intention{
 		reason: "The ledger may have the refused offsets, and the records would be committed without theirs. Clients abort anyway.",
 	},
 	{
+		step: "timeouts-*: a slow producer commits", kafka: "INVALID_TXN_STATE", we: "PRODUCER_FENCED",
+		reason: "Kafka Streams recovers from our code, and shuts down after Kafka's. That is a bug in Kafka 4.4 (KAFKA-20785).",
+	},
+	{
 		step: "timeouts-*: a slow producer wants a new epoch", field: "*.ProducerEpoch", kafka: "1", we: "2",
 		reason: "Kafka hands out the epoch with which it has aborted the transaction. Any higher one will do.",
 	},

@@ -43,9 +43,7 @@ func codeOfRefusal(refusal ledger.Refusal, key kmsg.Key, version int16) *kerr.Er
 	}
 	switch refusal {
 	case ledger.Fenced, ledger.Expired:
-		if refusal == ledger.Expired && key == kmsg.EndTxn && version >= 5 { // it is a commit, because this version may still abort
-			return kerr.InvalidTxnState
-		}
+		// Kafka 4.4 answers the commit of an expired transaction with INVALID_TXN_STATE, which ends a Streams app (KAFKA-20785).
 		if isSince(firstWithFenced) {
 			return kerr.ProducerFenced
 		}
