@@ -159,7 +159,7 @@ func Suite() runner.Suite {
 
 func (b *bench) addFlags(flags *flag.FlagSet) {
 	flags.StringVar(&b.node, "node", "", "the build of rivven-node to measure; by default that of this tree is built")
-	flags.DurationVar(&b.warmUp, "warm-up", 0, "the longest time that each Kafka is kept busy until its rate stops rising; 0 means 10m, and 5s with -quick")
+	flags.DurationVar(&b.warmUp, "warm-up", 0, "how long each Kafka is kept busy before its first round; 0 means 4m, and 5s with -quick")
 	flags.Func("failures", "the rounds of the cases cut and kill (default 5)", func(text string) (err error) {
 		b.failures, err = strconv.Atoi(text)
 		if err != nil || b.failures < 1 {

@@ -84,15 +84,6 @@ func TestKafkaServesWithAndWithoutTLS(t *testing.T) {
 	measureOnce(t, syncingKafka, "one", "backlog/tls")
 }
 
-func TestTheWarmUpEndsOnlyWhenTheRateHasStoppedRising(t *testing.T) {
-	rates := []float64{100, 200, 190, 180, 300, 305, 280, 308}
-	for passes := range len(rates) + 1 {
-		if got := hasLevelled(rates[:passes]); got != (passes == len(rates)) {
-			t.Errorf("%v: got %v", rates[:passes], got)
-		}
-	}
-}
-
 func TestAServerThatEndsIsReportedWithItsOutput(t *testing.T) {
 	b := &bench{node: "echo"}
 	defer b.close()

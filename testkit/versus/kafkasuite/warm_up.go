@@ -5,17 +5,13 @@ import (
 	"fmt"
 	"math"
 	"os"
-	"slices"
 	"time"
 )
 
 const (
-	fullWarmUp, quickWarmUp = 10 * time.Minute, 5 * time.Second
+	fullWarmUp, quickWarmUp = 4 * time.Minute, 5 * time.Second
 	// warmUpRound is how long each workload runs in one pass of the warm-up.
 	warmUpRound = 1500 * time.Millisecond
-	// Kafka is warm once flatPasses passes in a row haven't beaten the best earlier one by the factor warmUpGain.
-	flatPasses = 3
-	warmUpGain = 1.03
 )
 
 // warmUpMix mostly has small requests, because Java compiles a method after a number of calls.
@@ -23,31 +19,24 @@ var warmUpMix = []setup{{smallBatches, true}, {keyed, false}, {backlog, true}, {
 
 var transactionsMix = []setup{{manyTransactors, false}, {committedBacklog, false}, {manyTransactors, false}, {oneTransactor, false}}
 
-// warmUp lets Java compile the paths of producers, consumers and groups. It repeats the mix until its rate stops rising, but at most for limit.
-func warmUp(ctx context.Context, c *cluster, system string, mix []setup, limit time.Duration) error {
+// warmUp lets Java compile the paths of producers, consumers and groups. It repeats the mix for the whole length, even if
+// the rate stops rising, because a shared machine that slows down looks the same as a warm Kafka.
+func warmUp(ctx context.Context, c *cluster, system string, mix []setup, length time.Duration) error {
 	if err := c.start(ctx); err != nil {
 		return err
 	}
-	began := time.Now()
 	var rates []float64
-	for !hasLevelled(rates) {
-		rate, err := warmUpPass(ctx, c, mix, began.Add(limit))
+	for end := time.Now().Add(length); ; {
+		rate, err := warmUpPass(ctx, c, mix, end)
 		if err != nil {
 			return err
 		}
 		if rate == 0 {
-			fmt.Fprintf(os.Stderr, "%s may not be warm after %v; the rates of its passes were %.0f\n", system, limit, rates)
+			fmt.Fprintf(os.Stderr, "%s has warmed up for %v; the rates of its passes were %.0f\n", system, length, rates)
 			return nil
 		}
 		rates = append(rates, rate)
 	}
-	fmt.Fprintf(os.Stderr, "%s is warm after %v; the rates of its passes were %.0f\n", system, time.Since(began).Round(time.Second), rates)
-	return nil
-}
-
-func hasLevelled(rates []float64) bool {
-	earlier := len(rates) - flatPasses
-	return earlier > 0 && slices.Max(rates[earlier:]) < warmUpGain*slices.Max(rates[:earlier])
 }
 
 // warmUpPass returns the geometric mean of the workloads' rates, or 0 if the time is over first.
