@@ -21,6 +21,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/cli"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/topiclog"
 )
 
 // devCluster is a running dev of an app that counts, which its test always asks at the admin address of node 1.
@@ -31,6 +32,7 @@ type devCluster struct {
 	interrupt  func() int
 	served     chan *cli.Node
 	apps       map[uint64]string // the app's address on each node
+	first      *cli.Node
 	sum        int
 }
 
@@ -72,7 +74,7 @@ func (c *devCluster) awaitServe() {
 	case n := <-c.served:
 		c.apps[n.Config().ID] = n.Listener.Addr().String()
 		if c.admin == "" && n.Config().ID == 1 {
-			c.admin = n.AdminAddress()
+			c.first, c.admin = n, n.AdminAddress()
 		}
 	case <-time.After(appPatience):
 		c.Fatalf("Serve is not called:\n%s", c.out)
@@ -199,6 +201,19 @@ func TestDevLetsUsersBreakNodes(t *testing.T) {
 
 	if exit := c.interrupt(); exit != cli.ExitOK || !strings.Contains(c.out.String(), "node 1 was killed\n") {
 		t.Errorf("exit %d\n%s", exit, c.out)
+	}
+}
+
+func TestDevKillsANodeWithUnacknowledgedEvents(t *testing.T) {
+	c := startDevCluster(t)
+	c.dev("kill 2", "13")
+	c.dev("kill 3", "1")
+	if err := topiclog.NewClient(c.first).Producer("orders").Send(0, []byte("tea"), nil); err != nil {
+		t.Fatal(err)
+	}
+	c.dev("kill 1", "")
+	if log, err := os.ReadFile(filepath.Join(c.dir, "node1", "node.log")); !strings.Contains(string(log), "acknowledgement for 1 event") {
+		t.Errorf("the node's log doesn't count the event: %v\n%s", err, log)
 	}
 }
 

@@ -186,7 +186,10 @@ func (c *cluster) kill(n *devNode) error {
 	c.notify("node %d was killed", n.config.ID)
 	select {
 	case <-g.Done():
-		return g.Err()
+		if err := g.Err(); err != nil { // such as unacknowledged events, which any kill may cost
+			n.log.Warn("node has not shut down gracefully", zap.Error(err))
+		}
+		return nil
 	case <-time.After(devKillTimeout):
 		return fmt.Errorf("node %d is cut off, but an actor blocks and keeps its files open: it can't restart before that returns", n.config.ID)
 	}
