@@ -5,8 +5,8 @@
 //
 //   - The lasting secret is the same for all nodes of a user and for all their starts, as the password of a Kafka client
 //     has to be. So a client sends it only if somebody has given it that secret.
-//   - Our own clients find the secret of an address by themselves. It ends with the node's process, so whoever receives
-//     it in the node's place has nothing.
+//   - Our own clients find the secret of an address by themselves. It is valid only while the node's process runs, so
+//     it is useless to another program that later listens at that address.
 package localsecret
 
 import (

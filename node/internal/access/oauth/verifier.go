@@ -100,8 +100,8 @@ func (v *Verifier) KeepOnly(issuers []Issuer) {
 	}
 }
 
-// Follow fetches the keys of further issuers in the background, now and from time to time. It begins anew with
-// an issuer whose options have changed.
+// Follow fetches the keys of further issuers in the background, now and from time to time. If the options of an
+// issuer have changed, it starts over with that issuer.
 func (v *Verifier) Follow(issuers []Issuer) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
